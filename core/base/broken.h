@@ -229,6 +229,17 @@
     "a stopped child runs") \
   X(FOUNDED, "a new node works with the rows of one that waits for others", \
     "a stopped child runs") \
+  X(OWN_END, "an exit during a move counts as obeying the hub", \
+    "a child that has ended for good runs again") \
+  X(OBEYS, "an exit after the hub's signal counts as the child's own", "a started child is gone") \
+  X(TERMINATES, "the hub's signal undoes an end that has begun", \
+    "a child that has ended for good runs again") \
+  X(HANDED_OVER, "an instance speaks for its child after it has handed over its state", \
+    "a started child is gone") \
+  X(NO_ANSWER, "a leaver keeps a state for which its strategy names no node", "a state is lost") \
+  X(GUIDED_DRAINED, "a guided child does not start on a drained node", "a child does not start") \
+  X(REQUEST_ORDER, "a request may begin before an earlier one for its id", \
+    "a child that was stopped and started again is gone") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \
     "a start has no answer")
 /* clang-format on */

@@ -324,7 +324,7 @@ ph_pid ph_hub_end_instance(ph_hub *h, const char *id, size_t len);
 double ph_hub_score(ph_hub *h, const ph_nodeent *member); /* by centralized_load_balancer */
 /* Does each start say on which nodes its children are to run? */
 bool ph_hub_is_guided(const ph_hub *h);
-bool ph_hub_has_node(ph_hub *h, const char *name, size_t n); /* one that children may run on now? */
+bool ph_hub_has_node(ph_hub *h, const char *name, size_t n); /* Can it run children now? */
 size_t ph_hub_instances(ph_hub *h);     /* how many each child is to have now */
 bool ph_hub_is_single(const ph_hub *h); /* Is that always one? */
 size_t ph_hub_factor(ph_hub *h);        /* the same, as soon as there are enough nodes */
@@ -479,9 +479,6 @@ int ph_hub_save(ph_proc *p, const void *state, size_t n) PH_MUST_CHECK;
 void ph_hub_reply(ph_proc *p, ph_ref ref, ph_msg *m);
 /* What it has answered since the last ph_hub_save shows no later state than that one. */
 void ph_hub_replied(ph_proc *p);
-/* Before ph_hub_save: the callback ends the process. If the child does not restart for that reason,
- * the callback's replies wait until the end is committed. */
-void ph_hub_ending(ph_proc *p, const ph_bytes *reason);
 /* The instance has merged the state of a PH_C_MERGE. Otherwise that state is reported as dropped.
  */
 void ph_hub_merged(ph_proc *p);

@@ -62,8 +62,8 @@ ph_key ph_child_record(const ph_child *c, ph_key key); /* by its packed key; emp
 uint64_t ph_child_last_use(const ph_child *c);
 void ph_child_restore_last_use(const ph_child *c, uint64_t time);
 
-/* The process is about to exit, and the child ends for good. As with ph_hub_ending, replies from
- * now on wait for the tombstone. cause: that of the stop that has asked, or 0. */
+/* The process is about to exit, and the child ends for good. As after a final ph_ending, replies
+ * from now on wait for the tombstone. cause: that of the stop that has asked, or 0. */
 void ph_child_announce_end(ph_child *c, uint64_t cause);
 /* If this instance announces its end, the next child of the id inherits the register. `op` is a
  * start of that child in the same hub. Returns the hash of its spec. */

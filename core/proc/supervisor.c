@@ -216,6 +216,7 @@ static outcome stop_step(ph_sup *s) {
 }
 
 static void end_with(ph_sup *s, ph_bytes *reason) {
+  ph_ending(s->p, reason, false);
   s->reason = ph_bytes_ref(reason);
   stop_from(s, J_END, ph__sup_previous(s, NULL), ph_sup_next(s, NULL));
 }
@@ -392,7 +393,7 @@ static ph_run sup_run(ph_sys *sys, ph_proc *p) {
       if (o != GOES_ON) return PH_RUN_WAIT;
     } else if (!ph_list_empty(&s->dead)) {
       look_at_dead(s);
-    } else if (mail && p->mailbox.head) {
+    } else if (mail && ph_unread(p, NULL)) { /* none while a hub holds it for a move */
       mail--;
       serve(s);
     } else if (!ph_list_empty(&s->again)) {
@@ -400,7 +401,7 @@ static ph_run sup_run(ph_sys *sys, ph_proc *p) {
       ph__sup_forget(c);
       restart(s, c);
     } else {
-      return p->mailbox.head ? PH_RUN_AGAIN : PH_RUN_WAIT;
+      return ph_unread(p, NULL) ? PH_RUN_AGAIN : PH_RUN_WAIT;
     }
   }
   return PH_RUN_AGAIN;

@@ -113,7 +113,8 @@ static void report(ph_child *c) {
   ph__row_dirty(c->hub, c->row);
 }
 
-static int kill_process(ph_hub *h, const ph_child *c) {
+static int kill_process(ph_hub *h, ph_child *c) {
+  ph__instance_signalled(c);
   return ph_signal(h->sys, h->pid, c->proc->pid, ph_reason_get(h->sys, PH_REASON_KILL), true);
 }
 
@@ -312,6 +313,7 @@ void ph__child_runs(ph_hub *h, ph_child *c) {
   }
   ph_fact *pass = ph__pass_find(c->row, &h->self);
   if (pass) ph__own_pass_over(h, pass);
+  ph__instance_runs(c);
   ph__child_becomes(c, PH_CH_RUNNING);
   ph__saved_runs(h, c);
   ph__sleep_runs(c);
@@ -613,34 +615,30 @@ static void announce_exit(ph_hub *h, ph_child *c) {
 static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
   ph_child *c = owner;
   ph_hub *h = c->hub;
+  bool has_ended = ph__instance_exited(c, reason) && h->life.stage != PH_ENDS;
   if (c->reads) ph__child_read(c, false);
   c->stuck = false;
-  bool has_ended_itself = ph__saved_exited(c), rolls_back = ph__once_exited(c);
+  bool rolls_back = ph__once_exited(c);
   c->served = p->served;
   if (c->state == PH_CH_STOPPING && h->children.end) ph__mail_unread(h, p);
   c->proc = NULL;
-  /* Members know that it moves, and have sent nothing more. A late observer may have. */
-  if (ph__moves_on(c) && h->members.observers) ph__mail_ends(h, c, p, NULL);
-  if (waits_for_move(c, reason)) return;
-  if (c->state == PH_CH_STOPPING && !has_ended_itself) {
-    stopped(h, c, p);
-    return;
-  }
-  if (h->life.stage != PH_ENDS) ph__report_run(h, c, p->pid);
-  bool again =
-      !has_ended_itself && (ph__restarts(c->spec, reason) || ph__is_fenced(c) || p->exactly_once);
-  if (has_ended_itself) ph__child_then(c, PH_THEN_OPEN);
-  if (!again && h->life.stage != PH_ENDS) {
+  if (has_ended) {
+    ph__report_run(h, c, p->pid);
     if (!end_for_good(h, c, p)) {
+      ph__child_then(c, PH_THEN_OPEN);
       gone(c);
       return;
     }
     ph__oom(h);
   }
+  /* Members know that it moves, and have sent nothing more. A late observer may have. */
+  if (ph__moves_on(c) && h->members.observers) ph__mail_ends(h, c, p, NULL);
+  if (waits_for_move(c, reason)) return;
   if (c->state == PH_CH_STOPPING) {
     stopped(h, c, p);
     return;
   }
+  if (h->life.stage != PH_ENDS && !has_ended) ph__report_run(h, c, p->pid);
   announce_exit(h, c);
   if (h->life.stage != PH_ENDS) ph__mail_ends(h, c, p, NULL);
   if (c->state != PH_CH_RUNNING) return; /* it starts again where it was about to go */
@@ -683,8 +681,9 @@ static ph_progress progress_of(const ph_proc *p) {
   return ph__once_is_busy(c) ? PH_PROGRESS_WAITS : PH_PROGRESS_DONE;
 }
 
-static const ph_parent supervisor = {child_exit,   pid_of_parent,    show_child,
-                                     child_marked, return_late_mail, progress_of};
+static const ph_parent supervisor = {child_exit,         pid_of_parent,    show_child,
+                                     child_marked,       return_late_mail, progress_of,
+                                     ph__instance_ending};
 
 bool ph_is_child(const ph_proc *p) {
   return p->parent == &supervisor;
@@ -712,10 +711,11 @@ void ph__child_timer(ph_child *c, uint64_t ms) {
   if (timer_start(c, ms) && c->reads) ph__child_read(c, false);
 }
 
-static int ask_to_end(ph_hub *h, const ph_child *c) {
+static int ask_to_end(ph_hub *h, ph_child *c) {
   static const char sleep[] = "\x92\xa8shutdown\xa5sleep"; /* { "shutdown", "sleep" }, packed */
   ph_bytes *reason = c->dozes ? ph_bytes_new(h->env, sleep, sizeof sleep - 1)
                               : ph_bytes_ref(ph_reason_get(h->sys, PH_REASON_SHUTDOWN));
+  ph__instance_signalled(c);
   int err = reason ? ph_signal(h->sys, h->pid, c->proc->pid, reason, true) : PH_ENOMEM;
   ph_bytes_unref(h->env, reason);
   return err;

@@ -1,12 +1,13 @@
 /* Children on this node.
  *
  * child_state.c: the states of a child. child.c: one child's life: queued, started by the host,
- * watched, restarted, stopped. queue.c: which of the queued ones begin next. durable.c: durable
- * ones begin with their last state. unattended.c: registers without a child. sleep.c: idle ones
- * sleep. once.c: those with exactly_once. stay.c: its process puts a move off. pin.c: it moves to a
- * node of the user's choice. mail_barrier.c: how it leaves this node, once its unread messages are
- * back with their senders. last.c: how all of them end with the last node. handover.h: how its
- * state goes with it. roles.h: which of several instances is the active one. */
+ * watched, restarted, stopped. ending.c: whether an exit ends it for good. queue.c: which of the
+ * queued ones begin next. durable.c: durable ones begin with their last state. unattended.c:
+ * registers without a child. sleep.c: idle ones sleep. once.c: those with exactly_once. stay.c: its
+ * process puts a move off. pin.c: it moves to a node of the user's choice. mail_barrier.c: how it
+ * leaves this node, once its unread messages are back with their senders. last.c: how all of them
+ * end with the last node. handover.h: how its state goes with it. roles.h: which of several
+ * instances is the active one. */
 #ifndef PH_HUB_CHILD_H
 #define PH_HUB_CHILD_H
 
@@ -32,6 +33,15 @@ typedef enum ph_child_then {
   PH_THEN_THERE, /* one runs on another node, or is to begin there */
   PH_THEN_NONE   /* nothing: it was given up while it started, and is to be stopped then */
 } ph_child_then;
+
+/* What would the exit of its process mean? See ending.c. */
+typedef enum ph_instance_stage {
+  PH_INSTANCE_NONE,       /* nothing: no process speaks for the child */
+  PH_INSTANCE_RUNS,       /* `restart` decides */
+  PH_INSTANCE_SIGNALLED,  /* the same, until the process has read the hub's signal */
+  PH_INSTANCE_TERMINATES, /* it has begun to end for good, and the hub cannot undo that */
+  PH_INSTANCE_COMMITS_END /* the child ends whatever follows, and its replies wait for that */
+} ph_instance_stage;
 
 typedef struct ph_extra { /* what only those have that have failed, move, have a role, or are being
                              stopped */
@@ -76,6 +86,7 @@ typedef struct ph_child { /* its row has a fact of hub->self */
   uint32_t placed; /* Of the view in which its place was last chosen: see consistent_hashing.c. */
   uint8_t state;
   uint8_t then : 2;   /* ph_child_then */
+  uint8_t stage : 3;  /* ph_instance_stage */
   bool ran : 1;       /* it has run here, and nowhere else since */
   bool report : 1;    /* FAILED: its requester is to be told */
   bool fresh : 1;     /* it has come here since the hub last looked at all children */
@@ -169,6 +180,15 @@ extern const ph_behaviour ph__hub_behaviour;
 void ph__child_signal(ph_hub *h, ph_child *c);  /* STOPPING: its process is to end */
 void ph__child_timer(ph_child *c, uint64_t ms); /* without memory it fires at once */
 
+/* ---- ending.c */
+void ph__instance_runs(ph_child *c);
+void ph__instance_signalled(ph_child *c);   /* before the hub sends it an exit signal */
+void ph__instance_handed_over(ph_child *c); /* its state has been captured */
+void ph__instance_ending(void *child, const ph_bytes *reason, bool is_final); /* see ph_ending */
+void ph__instance_commits_end(ph_child *c); /* a final end, whatever its `restart` */
+/* True if the exit ends the child for good. The child still has the process. */
+bool ph__instance_exited(ph_child *c, const ph_bytes *reason);
+
 /* ---- last.c */
 /* A step. Nobody takes them over: so they read what was accepted for them, and then end. */
 void ph__children_last(ph_hub *h);
@@ -215,11 +235,18 @@ void ph__saved_respec(ph_child *c);          /* its start has a new spec */
 void ph__saved_look(ph_hub *h, ph_child *c); /* its row is dirty; may free it */
 bool ph__saved_merged(ph_child *c);          /* it has come to a mark: after a fork? */
 bool ph__is_fenced(const ph_child *c);       /* Its instance has an outdated state. */
-/* Its process has exited. True: its last callback has ended the child for good. */
-bool ph__saved_exited(ph_child *c);
+void ph__saved_exited(ph_child *c);          /* its process has exited */
 /* Its start is to end through a tombstone, once the child is stopped. PH_ENOMEM */
 int ph__saved_ends(ph_hub *h, ph_child *c, uint64_t cause) PH_MUST_CHECK;
 bool ph__is_ending(const ph_child *c); /* after that */
+/* True if its instance has announced a final end, and no stop has come first. */
+static inline bool ph__awaits_end_commit(const ph_child *c) {
+  return c->stage == PH_INSTANCE_COMMITS_END && !ph__is_ending(c);
+}
+/* True in either case. */
+static inline bool ph__is_about_to_end(const ph_child *c) {
+  return c->stage == PH_INSTANCE_COMMITS_END || ph__is_ending(c);
+}
 /* It is about to go. True: it has to commit something first. Begins the tombstone, if one is due.
  */
 bool ph__saved_lingers(ph_hub *h, ph_child *c);

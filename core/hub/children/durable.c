@@ -205,7 +205,7 @@ static void fenced(ph_hub *h, ph_child *c, ph_saver *s) {
     return;
   }
   if (!has_instance) {
-    s->end = PH_END_NONE;
+    s->ends = false;
     ph__saver_close(s); /* the child may be on its way to the new owner */
     return;
   }
@@ -303,28 +303,23 @@ int ph__end_start(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) {
 
 bool ph__is_ending(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  return s && s->end == PH_END_DECIDED;
+  return s && s->ends;
 }
 
 int ph__saved_ends(ph_hub *h, ph_child *c, uint64_t cause) {
   if (ph__is_ending(c)) return 0;
   if (is_closed(ph__saver_of(c)) && open_register(h, c)) return PH_ENOMEM;
-  ph__saver_of(c)->end = PH_END_DECIDED;
+  ph__saver_of(c)->ends = true;
   ph__saver_of(c)->cause = cause;
   ph__row_dirty(h, c->row);
   return 0;
 }
 
-bool ph__saved_exited(ph_child *c) {
+void ph__saved_exited(ph_child *c) {
   ph_saver *s = ph__saver_of(c);
-  if (!s) return false;
+  if (!s) return;
   ph__saver_exited(s);
   if (ph__move_of(c)) ph__row_dirty(c->hub, c->row); /* see has_handed_over */
-  if (s->end != PH_END_ANNOUNCED) return false;
-  s->end = PH_END_NONE;
-  if (s->handle.state == PH_HANDLE_OPEN && !ph__is_over(c)) return true;
-  ph__saver_release(s, PH_EEXIT);
-  return false;
 }
 
 bool ph__is_fenced(const ph_child *c) {
@@ -341,7 +336,7 @@ bool ph__saved_lingers(ph_hub *h, ph_child *c) {
   if (handle->state == PH_HANDLE_OPENING && ph__is_ended(h, handle->num)) return false;
   if (handle->state == PH_HANDLE_OPEN && handle->committed < s->needed)
     handle->backend->hurry(handle);
-  if (s->end != PH_END_DECIDED) return handle->committed < s->needed && !handle->blocked;
+  if (!s->ends) return handle->committed < s->needed && !handle->blocked;
   if (handle->successor.spec && !h->cfg.database) {
     if (ph__once_pass_on(h, c) == 0) return false;
     ph__oom(h);
@@ -376,7 +371,7 @@ static bool needs_handle(const ph_child *c) {
 static bool has_handed_over(const ph_child *c, const ph_saver *s) {
   const ph_move *m = ph__move_of(c);
   return s->handle.backend->excludes && m && ph__is_departing(m) && c->state == PH_CH_PARKED &&
-         !c->proc && !s->end && ph__handle_is_committed(&s->handle);
+         !c->proc && !s->ends && ph__handle_is_committed(&s->handle);
 }
 
 static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
@@ -385,7 +380,8 @@ static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
   else if (s->handle.is_stopped && ph__saved_ends(h, c, PH_CAUSE_STOP))
     ph__oom(h);
   if (has_handed_over(c, s)) ph__saver_close(s);
-  if (c->state != PH_CH_RUNNING || c->reads || s->merging || s->end || ph__is_over(c)) return;
+  if (c->state != PH_CH_RUNNING || c->reads || s->merging) return;
+  if (ph__is_about_to_end(c) || ph__is_over(c)) return;
   if (c->extra->needs_other_code) {
     ph__child_stop(h, c);
     ph__child_then(c, PH_THEN_HERE);

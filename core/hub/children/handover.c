@@ -45,6 +45,7 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
     m->state = ph_bytes_new(h->env, msg->data, msg->len);
     m->is_reported = false;
     if (!m->state) err = PH_ENOMEM;
+    if (m->state) ph__instance_handed_over(m->child);
   }
   m->answered = true;
   m->err = err;
@@ -129,10 +130,13 @@ bool ph__owns_state(const ph_move *m) {
   return !is_kept_elsewhere && !is_stopped;
 }
 
+bool ph__has_state_to_move(const ph_hub *h, const ph_child *c) {
+  return ph__has_unsaved_state(h, c) || ph__owns_state(ph__move_of(c));
+}
+
 bool ph__ends_homeless(ph_hub *h, const ph_row *r) {
   if (!ph__is_homeless(h, r)) return false;
-  const ph_child *c = r->child;
-  bool has_state = c && (ph__has_unsaved_state(h, c) || ph__owns_state(ph__move_of(c)));
+  bool has_state = r->child && ph__has_state_to_move(h, r->child);
   return !has_state || !ph__has_stalled_home(h, r);
 }
 
@@ -438,4 +442,20 @@ void ph__state_message(ph_hub *h, const ph_msg *x) {
   }
 end:
   ph_buf_deinit(&b);
+}
+
+/* The answer may still be in the mailbox of the hub's process, so that is read first. */
+bool ph__has_sent_state(const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  ph_hub *h = c->hub;
+  if (!m || m->step != PH_AWAITS_CAPTURE || c->proc->handover != PH_HANDS_MESSAGES) return false;
+  for (ph_msg *prev = NULL, *x; h->proc && (x = ph_unread(h->proc, prev));) {
+    if (x->cls != PH_C_INFO) {
+      prev = x;
+      continue;
+    }
+    ph__state_message(h, ph_recv_at(h->proc, prev));
+    ph_msg_free(h->sys, x);
+  }
+  return m->ask.state == PH_W_WOKEN;
 }

@@ -133,9 +133,8 @@ ph_key ph_child_record(const ph_child *c, ph_key key) {
 }
 
 void ph_child_announce_end(ph_child *c, uint64_t cause) {
-  ph_saver *s = ph__saver_of(c);
-  if (s->end != PH_END_NONE) return;
-  s->end = PH_END_ANNOUNCED;
+  if (ph__is_about_to_end(c)) return;
+  ph__instance_commits_end(c);
   c->extra->end_cause = cause;
 }
 

@@ -274,7 +274,7 @@ static bool hands_over(ph_hub *h, const ph_row *r, const ph_fact *to) {
   const ph_role *x = find(r->child);
   uint64_t serial = ph_id_serial(r->child->proc->pid);
   bool has_state = x && ((x->active && x->serial == serial) || x->heir == serial);
-  if (!has_state || !to || !ph__keeps_state(h)) return false;
+  if (!has_state || !to || !ph__has_unsaved_state(h, r->child)) return false;
   if (!ph__move_of(r->child))
     ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, r->child, to->owner);
   return true;

@@ -53,7 +53,8 @@ static void look_again_at(ph_child *c, uint64_t due) {
 /* Only a process can merge a fork, or the state of another start. */
 static bool needs_process(const ph_child *c, ph_saver *s) {
   ph_fork fork;
-  if (s->handle.state != PH_HANDLE_OPEN || s->handle.removes || s->end || s->respecs) return true;
+  if (s->handle.state != PH_HANDLE_OPEN || s->handle.removes || s->respecs) return true;
+  if (ph__is_about_to_end(s->child)) return true;
   if (!c->row->live || c->row->live->next) return true;
   return !PH_BROKEN(FORK_WAKES) && s->handle.backend->fork(&s->handle, &fork);
 }

@@ -92,7 +92,7 @@ static void await_write(ph_saver *s) {
     m->from = last_write(s);
     ph_call_outlives(handle->hub->sys, m->ref);
   }
-  if (s->end == PH_END_ANNOUNCED && !s->parting) s->parting = take_unsaved(s);
+  if (ph__awaits_end_commit(s->child) && !s->parting) s->parting = take_unsaved(s);
   s->unsaved = s->last_reply;
   s->needed = handle->written;
   send_replies(s, handle->committed, 0);
@@ -274,11 +274,6 @@ int ph__saver_replace(ph_saver *s, ph_ref waiter, ph_key state, ph_key changes) 
 
 void ph_hub_merged(ph_proc *p) {
   saver_of(p)->has_merged = true;
-}
-
-void ph_hub_ending(ph_proc *p, const ph_bytes *reason) {
-  ph_saver *s = saver_of(p);
-  if (s->end == PH_END_NONE && !ph__restarts(s->child->spec, reason)) s->end = PH_END_ANNOUNCED;
 }
 
 /* ---- Beginning and end */

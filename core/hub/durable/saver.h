@@ -8,14 +8,6 @@
 
 #include "hub/durable/backend/handle.h"
 
-typedef enum ph_saver_end { /* why the child's start is to end */
-                            PH_END_NONE,
-                            PH_END_ANNOUNCED, /* its running callback has said so, and the process
-                                                 has yet to exit */
-                            PH_END_DECIDED    /* the process is stopped, and then the tombstone is
-                                                 written */
-} ph_saver_end;
-
 typedef struct ph_saver { /* ph_extra.saver */
   ph_handle handle;
   ph_child *child;
@@ -31,7 +23,7 @@ typedef struct ph_saver { /* ph_extra.saver */
   uint64_t saved_at;   /* of a child with sleep_after: when its last callback ended, ns */
   uint64_t opening;    /* see ph_child_opening; 0: nobody has asked */
   uint64_t cause;      /* of the end, once that is decided */
-  uint8_t end;         /* ph_saver_end */
+  bool ends : 1;       /* the process is stopped, and then the tombstone is written */
   bool only_holds : 1; /* only ph_directory.needs_handle has asked for the handle */
   bool was_open : 1;   /* the handle has been open: an instance may have its value */
   bool inherits : 1;   /* it had a state when it opened */

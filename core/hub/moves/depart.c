@@ -414,6 +414,7 @@ void ph__departure_look(ph_hub *h, ph_move *m) {
     }
     return;
   case PH_AWAITS_CAPTURE:
+    if (m->ask.state == PH_W_WOKEN) return; /* its answer wakes the move again */
     if (!c->proc && m->state)
       hand(h, m); /* the process has exited after its answer */
     else if (!c->proc)

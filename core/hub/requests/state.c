@@ -43,7 +43,7 @@ static int find_saver(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_s
   err = ph_child_saved(r->child, waiter, NULL);
   if (err) return err == PH_EEXIT ? PH_EBUSY : err;
   *out = ph__saver_of(r->child);
-  return (*out)->end == PH_END_NONE ? 0 : PH_EBUSY;
+  return ph__is_about_to_end((*out)->child) ? PH_EBUSY : 0;
 }
 
 static int read_value(ph_handle *handle, bool with_rows, ph_bytes **state) {

@@ -271,6 +271,7 @@ static int terminated(lua_State *L, int status, lua_KContext k) {
 static int terminate(lua_State *L, lph_task *t) {
   lph_proc *lp = t->proc;
   lp->phase = LPH_G_TERM;
+  ph_ending(lp->p, t->stop, false);
   lua_settop(L, AT_STATE);
   int status = LUA_OK;
   if (!lp->ended && lua_getfield(L, AT_MODULE, "terminate") == LUA_TFUNCTION) {
@@ -347,7 +348,7 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   /* An instance that refuses the saved state must not replace it with the state from `init`. */
   if (t->stop && t->request->ref && ph_msg_hands_over(t->request)) changes = false;
   drop_message(t);
-  if (changes && t->stop) ph_hub_ending(lp->p, t->stop);
+  if (changes && t->stop) ph_ending(lp->p, t->stop, true);
   if (changes && saves(L, t, &status)) return handled(L, t, status, out);
   lua_settop(L, AT_STATE);
   if (!t->stop) return true;

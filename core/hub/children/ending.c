@@ -1,0 +1,95 @@
+/* Decides whether the exit of an instance ends its child for good.
+ *
+ * A child that ends by itself has ended, wherever it was about to go: its `restart` decides, as it
+ * does without a move. Two exits are not the child's own. An instance that has read the hub's
+ * signal only obeys, whatever its reason. One that has handed over its state, or has never run as
+ * the child, does not speak for it. */
+#include "hub/internal.h"
+
+#define TO(name) (1u << PH_INSTANCE_##name)
+
+static const unsigned transitions[] = {
+    [PH_INSTANCE_NONE] = TO(RUNS) | TO(COMMITS_END),
+    [PH_INSTANCE_RUNS] = TO(NONE) | TO(SIGNALLED) | TO(TERMINATES) | TO(COMMITS_END),
+    [PH_INSTANCE_SIGNALLED] = TO(NONE) | TO(TERMINATES) | TO(COMMITS_END),
+    [PH_INSTANCE_TERMINATES] = TO(NONE) | TO(COMMITS_END),
+    [PH_INSTANCE_COMMITS_END] = TO(NONE),
+};
+
+static void enter(ph_child *c, ph_instance_stage stage) {
+  PH_ASSERTF(stage == c->stage || transitions[c->stage] & 1u << stage,
+             "instance of child %.*s: %d -> %d", (int)c->row->id_len, c->row->id, c->stage, stage);
+  c->stage = stage & 7;
+}
+
+/* ---- Events */
+
+void ph__instance_runs(ph_child *c) {
+  if (c->stage == PH_INSTANCE_NONE) enter(c, PH_INSTANCE_RUNS);
+}
+
+void ph__instance_signalled(ph_child *c) {
+  if (c->stage == PH_INSTANCE_RUNS && !c->proc->killed) enter(c, PH_INSTANCE_SIGNALLED);
+}
+
+void ph__instance_handed_over(ph_child *c) {
+  if (!PH_BROKEN(HANDED_OVER)) enter(c, PH_INSTANCE_NONE);
+}
+
+void ph__instance_commits_end(ph_child *c) {
+  enter(c, PH_INSTANCE_COMMITS_END);
+}
+
+static bool has_unread_signal(const ph_child *c) {
+  for (const ph_msg *m = c->proc->mailbox.head; m; m = m->next)
+    if (m->cls == PH_C_EXIT && m->from == c->hub->pid) return true;
+  return false;
+}
+
+/* True if the instance ends of its own accord, and is not to be restarted for this reason. */
+static bool is_own_end(const ph_child *c, const ph_bytes *reason) {
+  if (c->stage == PH_INSTANCE_NONE || ph__restarts(c->spec, reason)) return false;
+  if (c->stage != PH_INSTANCE_SIGNALLED || PH_BROKEN(OBEYS)) return true;
+  return !c->proc->killed && has_unread_signal(c);
+}
+
+void ph__instance_ending(void *child, const ph_bytes *reason, bool is_final) {
+  ph_child *c = child;
+  if (ph__is_about_to_end(c) || ph__restarts(c->spec, reason)) return;
+  if (is_final)
+    ph__instance_commits_end(c);
+  else if (is_own_end(c, reason) && !PH_BROKEN(TERMINATES))
+    enter(c, PH_INSTANCE_TERMINATES);
+}
+
+/* ---- The exit */
+
+static bool has_open_register(const ph_child *c) {
+  const ph_saver *s = ph__saver_of(c);
+  return s && s->handle.state == PH_HANDLE_OPEN;
+}
+
+/* An instance that is being stopped may have lost its start, or its register, to another one. */
+static bool may_end_start(const ph_child *c) {
+  if (c->proc->exactly_once || ph__is_fenced(c)) return false;
+  if (c->state != PH_CH_STOPPING && c->state != PH_CH_PARKED) return true;
+  if (ph__is_over(c) || ph__is_ending(c) || PH_BROKEN(OWN_END)) return false;
+  return !ph__has_register(c->hub, c->row) || has_open_register(c);
+}
+
+static bool has_ended_child(ph_child *c, const ph_bytes *reason) {
+  if (ph__awaits_end_commit(c)) {
+    if (has_open_register(c) && !ph__is_over(c)) return true;
+    ph__saver_release(ph__saver_of(c), PH_EEXIT);
+  }
+  if (ph__has_sent_state(c) || !may_end_start(c)) return false;
+  bool is_cut_short = c->state == PH_CH_STOPPING && c->proc->killed;
+  return (c->stage == PH_INSTANCE_TERMINATES && is_cut_short) || is_own_end(c, reason);
+}
+
+bool ph__instance_exited(ph_child *c, const ph_bytes *reason) {
+  ph__saved_exited(c);
+  bool has_ended = has_ended_child(c, reason);
+  enter(c, PH_INSTANCE_NONE);
+  return has_ended;
+}
