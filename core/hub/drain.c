@@ -25,12 +25,17 @@ static int refusal(const ph_hub *h) {
   return ph__others_take_children(h) ? 0 : PH_ENOTARGET;
 }
 
+/* A guided child belongs on its node although that is drained. */
+static bool is_to_go(ph_hub *h, const ph_row *r) {
+  return !r->live || (ph__home_of(h, r) && !ph__is_home(h, r));
+}
+
 /* Children that are here, and that no other node may run. False: others have yet to go. */
 static bool count_kept(ph_hub *h, bool over, size_t *kept) {
   *kept = 0;
   PH_EACH(const ph_fact, f, &h->self.facts, in_owner) {
     if (f->state == PH_FACT_PASSED || f->state == PH_FACT_ARRIVING) continue;
-    if (!over && (!f->row->live || ph__home_of(h, f->row))) return false;
+    if (!over && is_to_go(h, f->row)) return false;
     ++*kept;
   }
   return true;

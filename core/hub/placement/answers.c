@@ -7,7 +7,8 @@
  * children that have fewer instances than they should.
  *
  * A child whose answer is wrong has no place: a first start fails, a child that runs stays. The
- * strategy is asked again a little later, or much later if it took long.
+ * strategy is asked again a little later, or much later if it took long. A leaving node cannot keep
+ * a state, so it chooses a node by hashing, which passes the child on if it has a better answer.
  *
  * Nodes may have different answers, when these rest on something that is not the same everywhere.
  * Then a child stays where one of them has put it, for they would pass it on for ever. This node
@@ -233,6 +234,10 @@ bool ph__answers_look(ph_hub *h) {
   return h->placement.doubted.at != NULL;
 }
 
+static bool must_pass_state_on(const ph_hub *h, const ph_row *r) {
+  return h->self.leaving && r->child && ph__has_state_to_move(h, r->child) && !PH_BROKEN(NO_ANSWER);
+}
+
 size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
   const ph_distribution *d = ph__distribution(h);
   size_t n = 0, had = 0, copies = ph_hub_instances(h);
@@ -246,6 +251,8 @@ size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_me
       a = find(h, r);
     }
     for (; a && n < a->n && n < max; n++) out[n] = h->placement.ring.nodes[a->at[n]].user;
+    if (n == 0 && must_pass_state_on(h, r))
+      n = ph_ring_firsts(&h->placement.ring, r->hash, max, (void **)out);
   }
   if (!stay && n > 0 && out[0] != &h->self && is_fresh(h, r)) {
     doubt(h, r);

@@ -33,6 +33,12 @@ static bool is_among(const ph_member *m, size_t n, ph_member *const *of) {
   return false;
 }
 
+bool ph__is_home(ph_hub *h, const ph_row *r) {
+  ph_member *const *home;
+  size_t n = ph__homes(h, r, &home);
+  return is_among(&h->self, n, home);
+}
+
 static bool holds(const ph_row *r, const ph_member *m) {
   return ph__fact_find(r, m) != NULL;
 }

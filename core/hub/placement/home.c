@@ -44,6 +44,14 @@ bool ph__takes_children(const ph_hub *h, const ph_member *m) {
   return can_run(h, m) && !(ph__drained(m) && h->placement.spares_drained);
 }
 
+ph_member *ph__runner_named(ph_hub *h, const char *name, size_t n) {
+  if (!ph__ring_ready(h)) return NULL;
+  ph_member *m = ph_ring_named(&h->placement.ring, name, n);
+  if (m) return m;
+  m = ph__member_named(h, name, n);
+  return m && ph__drained(m) && can_run(h, m) ? m : NULL;
+}
+
 static int make_ring(ph_hub *h) {
   size_t n = 0, cap = ph_index_count(&h->members.by_node) + 1;
   ph_ring_node *nodes = ph_alloc(h->env, cap * sizeof *nodes);

@@ -142,7 +142,7 @@ bool ph_hub_is_guided(const ph_hub *h) {
 }
 
 bool ph_hub_has_node(ph_hub *h, const char *name, size_t n) {
-  return ph__ring_ready(h) && ph_ring_named(&h->placement.ring, name, n);
+  return ph__runner_named(h, name, n) != NULL;
 }
 
 const ph_nodeent *ph_hub_target(ph_hub *h, size_t i) {

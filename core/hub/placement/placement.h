@@ -42,6 +42,8 @@ void ph__placement_view(ph_hub *h);
 bool ph__others_take_children(const ph_hub *h); /* Is there another one that is not drained? */
 /* May children run there, as far as the view goes? On a drained node only if all are drained. */
 bool ph__takes_children(const ph_hub *h, const ph_member *m);
+/* The member with that name, if it can run children, even though it is drained. Otherwise NULL. */
+ph_member *ph__runner_named(ph_hub *h, const char *name, size_t n);
 bool ph__ring_ready(ph_hub *h); /* false: there is no memory for the ring of this view */
 /* The node that has joined last. NULL: that was in an earlier view. */
 ph_member *ph__newcomer(const ph_hub *h);
@@ -81,6 +83,7 @@ void ph__copies_ask(ph_hub *h); /* how many there are to be */
  * or nodes. The array is good until the next call. */
 size_t ph__homes(ph_hub *h, const ph_row *r, ph_member *const **out);
 size_t ph__homes_by_name(ph_hub *h, const ph_row *r, ph_member *const **out); /* sorted */
+bool ph__is_home(ph_hub *h, const ph_row *r);   /* True if this node is among them. */
 bool ph__copy_due(ph_hub *h, const ph_row *r);  /* Is an instance to start here, where none is? */
 bool ph__copy_goes(ph_hub *h, const ph_row *r); /* Is the one that is here to move now? */
 /* This node is about to start the child: do others run as many instances as there should be? */

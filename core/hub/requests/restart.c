@@ -161,14 +161,23 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   return err;
 }
 
+/* A guided child keeps its nodes under a new spec. */
+static int keep_nodes(ph_op *op) {
+  if (!op->hub) return PH_ENOTALIVE;
+  const ph_row *r = ph_hub_find(op->hub, op->rows[0].id, op->rows[0].id_len);
+  const ph_spec *old = r ? r->live->spec : NULL;
+  return old && old->nodes ? ph_op_place(op, old->nodes, old->nodes_len) : 0;
+}
+
 int ph_hub_restart_as(ph_op *op, const char **why) {
-  int err = op->hub ? restart_as(op->hub, &op->rows[0], why) : PH_ENOTALIVE;
+  int err = keep_nodes(op);
+  if (!err) err = restart_as(op->hub, &op->rows[0], why);
   ph_op_free(op);
   return err;
 }
 
 ph_respec ph_hub_respec_progress(ph_op *op, ph_key stored) {
-  ph_hub *h = op->hub;
+  ph_hub *h = keep_nodes(op) ? NULL : op->hub;
   const ph_req *q = &op->rows[0];
   const ph_row *r = h ? ph_hub_find(h, q->id, q->id_len) : NULL;
   uint64_t hash = h ? ph_value_hash(q->spec->blob, q->spec->blob_len) : 0;

@@ -33,7 +33,7 @@ static const char *wrong_node(lua_State *L, ph_hub *h, int idx, lua_Integer i, c
   if (!ph_hub_has_node(h, node, n)) {
     char shown[100];
     lph_text(L, -1, shown, sizeof shown);
-    snprintf(text, size, "the hub does not run on node %s", shown);
+    snprintf(text, size, "the hub runs no children on node %s", shown);
     return text;
   }
   for (lua_Integer k = 1; k < i; k++) {

@@ -137,7 +137,7 @@ static int child_restart(lua_State *L) {
   if (!hub) return lph_no_hub(L);
   if (lua_istable(L, 2)) {
     lua_settop(L, 2);
-    lph_pushfunction(ctx, L, lph_op_need);
+    lph_pushfunction(ctx, L, lph_op_respec);
     lua_insert(L, 1);
     lua_call(L, 2, 2);
     if (!lua_islightuserdata(L, 1)) return 2;
@@ -156,7 +156,7 @@ static int respec_progress(lua_State *L) {
   static const char *const names[] = {"absent", "pending", "stored"};
   ph_key stored;
   stored.p = luaL_checklstring(L, 3, &stored.n);
-  lph_pushfunction(lph_get(L), L, lph_op_need);
+  lph_pushfunction(lph_get(L), L, lph_op_respec);
   lua_pushvalue(L, 1);
   lua_pushvalue(L, 2);
   lua_call(L, 2, 2);

@@ -14,7 +14,7 @@ enum { PIECE = 256 /* children */ };
 /* ---- What a call holds until it is over -------------------------------------------------------
  */
 
-typedef enum form { ONE_START, STARTS, ONE_STOP, STOPS, REDISTRIBUTION, NEED } form;
+typedef enum form { ONE_START, STARTS, ONE_STOP, STOPS, REDISTRIBUTION, NEED, RESPEC } form;
 
 /* A userdata: an error raised halfway, or the end of the process, frees it all. The registry keeps
  * one for the next call, as making and finalising it costs a tenth of a start. */
@@ -288,11 +288,12 @@ static int begin(flight *f, call *c) {
 static int submit(lua_State *L, call *c) {
   static const char *const initiated[] = {"start_initiated", "start_initiated", "stop_initiated",
                                           "stop_initiated", "redistribution_initiated"};
-  bool single = c->form == ONE_START || c->form == NEED;
+  bool is_unsent = c->form == NEED || c->form == RESPEC;
+  bool single = c->form == ONE_START || is_unsent;
   int refused =
       single || c->form == STARTS ? lph_own_admit(L, c->hub, A_WHAT, A_OPTIONS, single) : 0;
   if (refused) return refused;
-  if (c->form == NEED) {
+  if (is_unsent) {
     lua_pushlightuserdata(L, c->op);
     c->op = NULL;
     return 1;
@@ -448,11 +449,34 @@ static int read_one_spec(lua_State *L, call *c, size_t i) {
   return add_spec(L, c, 0);
 }
 
+static const char watcher_key;
+
+/* watch_starts(fn or nil): fn(hub, specs) hears of each start_child and start_children, whatever
+ * becomes of the request. See departures.note_start. */
+static int watch_starts(lua_State *L) {
+  lua_settop(L, 1);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &watcher_key);
+  return 0;
+}
+
+static void tell_watcher(lua_State *L, form what) {
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &watcher_key) != LUA_TFUNCTION) {
+    lua_pop(L, 1);
+    return;
+  }
+  lua_pushvalue(L, A_HUB);
+  if (what == ONE_START) lua_createtable(L, 1, 0);
+  lua_pushvalue(L, A_WHAT);
+  if (what == ONE_START) lua_rawseti(L, -2, 1);
+  lua_call(L, 2, 0);
+}
+
 static int start(lua_State *L, form what) {
   size_t n = 1;
   bool single = what != STARTS;
   lph_hub *hub = lph_hub_arg(L, lph_get(L), A_HUB);
   check_types(L, true);
+  if (what == ONE_START || what == STARTS) tell_watcher(L, what);
   if (!hub) return lph_no_hub(L);
   int err = single ? 0 : lph_list_length(L, A_WHAT, &n);
   if (err) return lph_error(L, err, NULL);
@@ -460,7 +484,7 @@ static int start(lua_State *L, form what) {
   const lph_options *o = &c->options;
   if (o->metadata && !o->err && pack_metadata(L, c, o->metadata)) lua_replace(L, A_LATER);
   lua_settop(L, A_TOP);
-  if (!o->err && lph_mapping_check(L, hub->h, o)) lua_replace(L, A_LATER);
+  if (!o->err && what != RESPEC && lph_mapping_check(L, hub->h, o)) lua_replace(L, A_LATER);
   lua_settop(L, A_TOP);
   return call_run(L, c, PH_OP_START, single ? read_one_spec : read_spec);
 }
@@ -487,6 +511,10 @@ static int start_children(lua_State *L) {
 
 int lph_op_need(lua_State *L) {
   return start(L, NEED);
+}
+
+int lph_op_respec(lua_State *L) {
+  return start(L, RESPEC);
 }
 
 /* ---- Redistribution: { spec=, metadata= } ... ------------------------------------------------ */
@@ -649,7 +677,10 @@ static int stop_children(lua_State *L) {
   return request(L, "stop_children", stop_children_now);
 }
 
-const luaL_Reg lph_op_functions[] = {
-    {"start_child", start_child},         {"start_children", start_children},
-    {"stop_child", stop_child},           {"stop_children", stop_children},
-    {"children_redist", children_redist}, {NULL, NULL}};
+const luaL_Reg lph_op_functions[] = {{"watch_starts", watch_starts},
+                                     {"start_child", start_child},
+                                     {"start_children", start_children},
+                                     {"stop_child", stop_child},
+                                     {"stop_children", stop_children},
+                                     {"children_redist", children_redist},
+                                     {NULL, NULL}};
