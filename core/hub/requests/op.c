@@ -12,28 +12,16 @@ typedef struct chunk {
   char data[];
 } chunk;
 
-/* Does an operation of this node that has no answer yet start this id? */
-static bool is_starting(ph_hub *h, const char *id, size_t n) {
-  ph_row *r = ph__row_find(h, id, n);
-  for (const ph_req *q = r ? r->reqs : NULL; q; q = q->next_of_row)
-    if (ph__op_is_start(q->op)) return true;
-  PH_EACH(ph_op, op, &h->requests.work, work) {
-    if (!ph__op_is_start(op) || op->cursor == op->count) continue;
-    const ph_req *q = ph__op_req(op, id, n);
-    if (q && q->state == PH_REQ_NEW) return true;
-  }
-  return false;
-}
-
 void ph__requests_begin(ph_hub *h) {
   ph_requests *q = &h->requests;
   ph_list *lists[] = {&q->ops, &q->known_ops, &q->work, &q->deferred};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
   ph_index_init(&q->askers, h->env);
+  ph_index_init(&q->unbegun, h->env);
   ph_index_init(&q->stops, h->env);
   q->next_start = ph__first_number(h);
   q->next_other = q->next_start | UINT64_C(1) << 63;
-  h->mail.is_starting = is_starting;
+  h->mail.is_starting = ph__is_starting;
   h->mail.start = ph__need_submit;
 }
 
@@ -42,6 +30,7 @@ void ph__requests_end(ph_hub *h) {
   ph__statics_free(h);
   ph__stops_end(h);
   ph_index_deinit(&h->requests.askers);
+  ph_index_deinit(&h->requests.unbegun);
 }
 
 /* ---- Building */
@@ -103,10 +92,12 @@ int ph_op_add(ph_op *op, const char *id, size_t len, ph_spec *spec, ph_bytes *me
   ph_req *q = &op->rows[op->count];
   char *copy = arena(op, id, len);
   if (!copy) return PH_ENOMEM;
-  *q = (ph_req){.id = copy, .id_len = (uint16_t)len};
-  int err = ph_index_put(&op->ids, ph_hash(id, len, op->hub->seed), q);
-  if (err) return err;
-  q->op = op;
+  *q = (ph_req){.op = op, .id = copy, .id_len = (uint16_t)len};
+  if (ph__order_add(op->hub, q)) return PH_ENOMEM;
+  if (ph_index_put(&op->ids, ph_hash(id, len, op->hub->seed), q)) {
+    ph__order_remove(op->hub, q);
+    return PH_ENOMEM;
+  }
   q->spec = spec;
   q->meta = ph_bytes_ref(metadata);
   op->count++;
@@ -134,6 +125,7 @@ static void detach(ph_op *op) {
   ph_list_remove(&op->known);
   ph__fence_end(&op->fence);
   for (size_t i = 0; i < op->count; i++) {
+    ph__order_remove(h, &op->rows[i]);
     ph_spec_unref(&h->specs, op->rows[i].spec);
     op->rows[i].spec = NULL;
   }
@@ -144,6 +136,7 @@ bool ph_op_trim(ph_op *op, size_t n) {
   PH_ASSERT(op->finished || !op->submitted);
   for (; n > 0 && op->count > 0; n--) {
     ph_req *q = &op->rows[--op->count];
+    if (op->hub) ph__order_remove(op->hub, q);
     if (op->hub) ph_spec_unref(&op->hub->specs, q->spec);
     ph_bytes_unref(op->env, q->meta);
     ph_bytes_unref(op->env, q->reason);
@@ -253,7 +246,7 @@ static bool rollback(ph_op *op) {
     op->rolled_back = true;
     return false;
   }
-  ph_op_options o = {.timeout = op->opt.timeout, .await_timeout = ms_left(op)};
+  ph_op_options o = {.timeout = ms_left(op), .await_timeout = ms_left(op)};
   ph_op *undo = ph_op_new(h, PH_OP_STOP, n);
   int err = undo ? 0 : PH_ENOMEM;
   if (undo) undo->undoes = op;
@@ -420,7 +413,8 @@ bool ph_op_look_up(ph_op *op, size_t n) {
   if (!h || op->kind != PH_OP_START || h->registry.live_count == 0) return false;
   for (; n > 0 && op->looked_up < op->count; n--) {
     ph_req *q = &op->rows[op->looked_up++];
-    if (!ph_hub_find(h, q->id, q->id_len)) continue;
+    const ph_row *r = ph_hub_find(h, q->id, q->id_len);
+    if (!r || ph__is_stopping(h, r)) continue; /* the start then waits for the stop */
     if (q->spec->durable) ph_hub_expect_durable(h, q->id, q->id_len);
     q->status = PH_ROW_ERROR;
     q->err = PH_EALREADY;

@@ -57,6 +57,7 @@ static void drop_reported_runs(const ph_hub *h, ph_req *q, ph_op_status status) 
 }
 
 void ph__req_end(ph_hub *h, ph_req *q, ph_op_status status) {
+  ph__order_remove(h, q);
   drop_reported_runs(h, q, status);
   if (status == PH_ROW_ERROR) q->node = ph__req_node(h, q);
   if (q->row)
@@ -127,7 +128,9 @@ void ph__req_send(ph_hub *h, ph_req *q, ph_member *to, uint64_t clock) {
 /* ---- Events */
 
 void ph__req_begin(ph_hub *h, ph_req *q) {
-  if (q->state == PH_REQ_NEW) machine_of(q)->begin(h, q);
+  if (q->state != PH_REQ_NEW) return;
+  ph__order_begins(h, q);
+  machine_of(q)->begin(h, q);
 }
 
 void ph__req_repeat(ph_hub *h, ph_req *q) {

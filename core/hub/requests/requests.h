@@ -4,9 +4,10 @@
  *
  * op.c: an operation as a whole: made, worked on in slices, repeated, timed out, rolled back,
  * answered. start.c, stop.c: the state machine of one request, at the node that asks. request.c:
- * what both have in common. confirm.c: starts whose request is over. arbiter.c: requests at their
- * arbiter. remove.c: ends that need a tombstone. need.c: starts for messages that need their child.
- * restart.c: restarts on demand. state.c: operators read and replace saved states. */
+ * what both have in common. order.c: requests for one id begin in order. confirm.c: starts whose
+ * request is over. arbiter.c: requests at their arbiter. remove.c: ends that need a tombstone.
+ * need.c: starts for messages that need their child. restart.c: restarts on demand. state.c:
+ * operators read and replace saved states. */
 #ifndef PH_HUB_REQUEST_H
 #define PH_HUB_REQUEST_H
 
@@ -151,6 +152,7 @@ typedef struct ph_requests {
   ph_list known_ops; /* all that are not freed yet */
   ph_list work;      /* those with something to do in the next turn */
   ph_index askers;   /* those under way, by ph_op_options.asker */
+  ph_index unbegun;  /* requests in the state PH_REQ_NEW, by id: see order.c */
   ph_list deferred;  /* requests that wait here, at their arbiter, for an agreed view */
   ph_index stops;    /* see remove.c */
   ph_row *looked;    /* placement looks at this row: it needs no second look; or NULL */
@@ -203,6 +205,14 @@ void ph__req_send(ph_hub *h, ph_req *q, ph_member *to, uint64_t clock);
 int ph__req_timeout_error(const ph_hub *h, const ph_req *q, int err); /* others stay as they are */
 void ph__req_end(ph_hub *h, ph_req *q, ph_op_status status);
 void ph__req_settle(ph_hub *h, ph_req *q, ph_op_status status); /* and checks its operation */
+
+/* ---- order.c */
+int ph__order_add(ph_hub *h, ph_req *q) PH_MUST_CHECK; /* a new request. PH_ENOMEM */
+void ph__order_remove(ph_hub *h, const ph_req *q);     /* it will not begin, unless it has */
+void ph__order_begins(ph_hub *h, const ph_req *q);     /* begins the earlier ones for its id */
+/* True if this node has asked for a start, or a stop, that has yet to take effect. */
+bool ph__is_starting(ph_hub *h, const char *id, size_t n);
+bool ph__is_stopping(const ph_hub *h, const ph_row *r);
 
 /* ---- start.c */
 extern const ph_req_machine ph__start_machine;

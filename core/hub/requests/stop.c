@@ -167,24 +167,12 @@ bool ph__stop_dequeue(ph_hub *h, ph_req *stop) {
   return true;
 }
 
-/* A start that this node was asked for before the stop, and has not begun, begins now. */
-static void hurry_start(ph_hub *h, const ph_req *stop) {
-  PH_EACH(ph_op, op, &h->requests.work, work) {
-    if (!ph__op_is_start(op) || op->cursor == op->count || op->order > stop->op->order) continue;
-    ph_req *q = ph__op_req(op, stop->id, stop->id_len);
-    if (!q || q->state != PH_REQ_NEW) continue;
-    ph__req_begin(h, q);
-    return;
-  }
-}
-
 static void begin(ph_hub *h, ph_req *q) {
   if (q->tag == PH_TAG_IN_DOUBT) {
     finish(h, q, PH_ETIMEOUT);
     return;
   }
   bool undoes = q->op->undoes != NULL;
-  if (!undoes && !ph_hub_find(h, q->id, q->id_len)) hurry_start(h, q);
   ph_row *r = (undoes ? ph__row_find : ph__row_get)(h, q->id, q->id_len);
   if (!r) { /* what it undoes ended so long ago that nobody remembers it, or there is no memory */
     finish(h, q, undoes ? PH_ENOTFOUND : PH_ENOMEM);

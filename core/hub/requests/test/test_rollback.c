@@ -64,6 +64,7 @@ static void it_takes_the_time_it_has(void **state) {
   (void)state;
   hs *s = world(2, 3);
   hs_op o;
+  hs_options.timeout = 1000; /* limits the starts alone */
   start(s, &o, "deaf");
   hs_op_wait(s, &o, 6000);
   assert_true(ph_op_rolled_back(o.op));
