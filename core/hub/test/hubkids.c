@@ -67,6 +67,10 @@ static ph_run kid_run(ph_sys *s, ph_proc *p) {
     else if (hooks->message)
       hooks->message(hooks->ctx, k, m);
     ph_msg_free(s, m);
+    if (k->exits) {
+      ph_exit(p, ph_reason_get(s, PH_REASON_NORMAL));
+      return PH_RUN_WAIT;
+    }
     if (p->saves && !save(p, k)) return PH_RUN_WAIT;
   }
   return PH_RUN_WAIT;

@@ -92,6 +92,7 @@ typedef struct hs_kid { /* a child's process */
   bool awake;
   uint64_t heard; /* casts and calls, by this instance and those whose state it has */
   bool ends;      /* by itself, or as hs_kill_child asked */
+  bool exits;     /* with "normal", after the message that it is handling */
   ph_restart restart;
 } hs_kid;
 

@@ -25,6 +25,8 @@
 #define ORDER    "core/hub/mail/test/test_order"
 #define ROUTE    "core/hub/mail/test/test_route"
 #define MOVE     "core/hub/moves/test/test_move"
+#define IN_ORDER "core/hub/requests/test/test_in_order"
+#define NO_PLACE "core/hub/placement/test/test_no_place"
 #define BALANCER "core/hub/strategies/test/test_balancer"
 
 /* clang-format off */
@@ -73,6 +75,13 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_KEEPS_ENDS] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_COMPANY] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_FOUNDED] = HISTORIES(SIM_DISKS, 100),
+    [PH_BREAK_OWN_END] = HISTORIES(SIM_LEAVES, 50),
+    [PH_BREAK_OBEYS] = HISTORIES(SIM_LEAVES, 50),
+    [PH_BREAK_TERMINATES] = HISTORIES(SIM_LEAVES, 50),
+    [PH_BREAK_HANDED_OVER] = HISTORIES(SIM_STATES | SIM_LEAVES, 50),
+    [PH_BREAK_NO_ANSWER] = TEST(NO_PLACE, a_leaver_whose_strategy_fails_passes_its_states_on),
+    [PH_BREAK_GUIDED_DRAINED] = TEST(NO_PLACE, a_guided_child_starts_on_its_drained_node),
+    [PH_BREAK_REQUEST_ORDER] = TEST(IN_ORDER, a_start_follows_the_last_stop_of_a_batch),
     [PH_BREAK_EQUAL] = HISTORIES(0, 50),
     [PH_BREAK_MARK] = HISTORIES(SIM_DURABLE | SIM_SLEEP | SIM_CRASHES | SIM_LEAVES, 50),
     [PH_BREAK_FORK_WAKES] = TEST(SLEEP, a_fork_wakes_a_sleeper),

@@ -220,9 +220,11 @@ void sim_own_end(sim *s, const hs_kid *k) {
   sim_num *x = sim_num_of(s, k->n, k->id, k->num);
   const ph_row *r = row_of(k->n->hub, k->id);
   may_end(x, NULL);
-  /* one that is being stopped may be on its way elsewhere; without memory it starts again */
+  /* without memory it starts again */
   if (!r || !r->child || r->child->proc != k->proc || s->oom) return;
-  if (r->child->state != PH_CH_RUNNING && r->child->state != PH_CH_HOLDING) return;
+  /* One that is being stopped may only obey, or have handed over its state. */
+  bool works = r->child->state == PH_CH_RUNNING || r->child->state == PH_CH_HOLDING;
+  if (!works && s->finishing != k) return;
   /* A durable child ends with its tombstone, which an instance that was replaced cannot write. */
   if (s->w->durable && !sim_calm(s)) return;
   x->must_end = true;

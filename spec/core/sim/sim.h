@@ -23,7 +23,7 @@ enum {
   SIM_STATIC = 8,
   SIM_GUESTS = 200,
   SIM_KNOWN = 4,
-  SIM_RARE = 128,
+  SIM_RARE = 144,
   SIM_WHAT = 80
 };
 
@@ -244,6 +244,7 @@ typedef struct sim {
   bool finale;        /* all hubs leave */
   bool kill;          /* a node that an answer rests on crashes in this turn */
   int kill_host;
+  const hs_kid *finishing;     /* endings.c: it is exiting of its own accord; NULL: none */
   struct sim_lobbies *lobbies; /* NULL: there are none */
   int heir;                    /* alone knows a start that a crashed node asked for, -1: none */
   int asked; /* the child that some node asks for as soon as its start is answered, -1: none */
@@ -261,19 +262,24 @@ void sim_mix(sim *s, int node, int line);
 void sim_fail(sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3), noreturn));
 
 /* ---- rare.c */
-#define SIM_SEEKS_CLUSTER   "a client uses a node that seeks its cluster"
-#define SIM_LONE_OBSERVER   "a client uses an observer without members"
-#define SIM_COMMAND_REFUSED "restart_child or migrate_child finds no child"
-#define SIM_LOSS_CHECKED    "an acknowledged count is checked for an unreported loss"
-#define SIM_LOSS_EXCUSED    "a lower count is excused by a report"
-#define SIM_DROPPED         "a dropped state is reported"
-#define SIM_MERGES          "holders of one start merge after a heal"
-#define SIM_MOVES           "a running child is to move"
-#define SIM_STAYS           "a child on its way runs, as its old place has gone"
-#define SIM_REVIVED         "the state of an ended start gets a new start"
-#define SIM_PUT_OFF         "a start that was queued meets another holder"
-#define SIM_FORWARDS        "mail of another node is forwarded"
-#define SIM_HOMELESS        "a node says why a child has no place"
+#define SIM_SEEKS_CLUSTER     "a client uses a node that seeks its cluster"
+#define SIM_LONE_OBSERVER     "a client uses an observer without members"
+#define SIM_COMMAND_REFUSED   "restart_child or migrate_child finds no child"
+#define SIM_LOSS_CHECKED      "an acknowledged count is checked for an unreported loss"
+#define SIM_LOSS_EXCUSED      "a lower count is excused by a report"
+#define SIM_DROPPED           "a dropped state is reported"
+#define SIM_MERGES            "holders of one start merge after a heal"
+#define SIM_MOVES             "a running child is to move"
+#define SIM_STAYS             "a child on its way runs, as its old place has gone"
+#define SIM_REVIVED           "the state of an ended start gets a new start"
+#define SIM_PUT_OFF           "a start that was queued meets another holder"
+#define SIM_FORWARDS          "mail of another node is forwarded"
+#define SIM_HOMELESS          "a node says why a child has no place"
+#define SIM_ENDS_MOVING       "a child ends by itself during a move"
+#define SIM_ENDS_SIGNALLED    "a child ends before it has read the hub's signal"
+#define SIM_ENDS_CUT_SHORT    "a child that has begun to end is killed"
+#define SIM_EXITS_HANDED_OVER "an instance exits after it has handed over its state"
+#define SIM_OBEYS             "an instance obeys the hub's signal with a normal exit"
 void sim_rares(sim_totals *t);            /* names all that are known */
 void sim_count(sim *s, const char *what); /* something rare has happened */
 void sim_rare_crash(sim *s, int i);       /* what a crash of that node now interrupts */
@@ -344,6 +350,11 @@ void sim_short_cut_at_rest(sim *s);
 /* ---- demand.c */
 void sim_drain(sim *s);   /* some node, or ends that */
 void sim_migrate(sim *s); /* some child */
+
+/* ---- endings.c */
+void sim_endings_begins(sim *s, hs_kid *k);
+void sim_endings_reads(sim *s, hs_kid *k, const ph_msg *m);
+void sim_endings_step(sim *s);
 
 /* ---- beside.c */
 void sim_beside(sim *s); /* at rest: one node stands still, and the others go on */

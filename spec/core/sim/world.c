@@ -248,6 +248,7 @@ static void step(sim *s) {
     }
   }
   sim_durable_step(s);
+  sim_endings_step(s);
   if (s->heir >= 0) heir_leaves(s);
   if (s->asked >= 0) ask_for_started(s);
   for (int i = 0; i < s->w->count; i++) count_heirs(s, i); /* sim_left reads those of all nodes */
@@ -489,6 +490,7 @@ static void on_begins(void *ctx, hs_node *n, int id, ph_number num) {
 }
 
 static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
+  sim_endings_reads(ctx, k, m);
   if (((sim *)ctx)->lobbies && k->id >= SIM_IDS + SIM_STATIC)
     sim_lobby_hears(ctx, k, m);
   else
@@ -546,6 +548,7 @@ static void on_kid(void *ctx, hs_kid *k, const ph_bytes *ended) {
     TELL(s, k->n->host, "c%d runs, by %s %llx", k->id, x ? x->name : "?",
          (unsigned long long)k->num.counter);
     sim_quorum_begins(s, k);
+    sim_endings_begins(s, k);
     if (x) x->ran = true;
     if (x || k->id >= SIM_IDS) s->began_at[k->id] = sim_now(s);
     return;
