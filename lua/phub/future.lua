@@ -21,6 +21,10 @@ end })
 local future = {
   --- What a coroutine that is not phub's own yields to its resumer while it waits.
   waiting = core.waiting,
+  --- As `coroutine.resume`, for a scheduler or a game loop. A wait acts like `coroutine.yield(future.waiting)`, so only
+  --- the next resume continues the coroutine.
+  ---@type fun(co: thread, ...: any): boolean, ...
+  resume = core.resume_step,
 }
 
 function Future:__tostring()

@@ -86,7 +86,6 @@ void lph_context_end(lph_ctx *ctx) {
     lph_task_put(t, false);
   }
   if (ctx->main_task.ctx) lph_wait_drop(&ctx->main_task);
-  if (ctx->last) lph_task_put(ctx->last, false);
   for (lph_task *t; (t = ctx->spare); lph_task_put(t, false)) ctx->spare = t->next;
   for (lph_task *t; (t = ctx->pool);) {
     ctx->pool = t->next;
@@ -113,7 +112,10 @@ void lph_context_end(lph_ctx *ctx) {
 
 /* in lua_close alone */
 static int context_gc(lua_State *L) {
-  lph_context_end(lua_touserdata(L, 1));
+  lph_ctx *ctx = lua_touserdata(L, 1);
+  bool has_returned = !ctx->closing && !ctx->driving && !ctx->exits && !ctx->simulated;
+  if (has_returned && lph_is_own(ctx)) lph_warn_unfinished(ctx, &ctx->main_proc);
+  lph_context_end(ctx);
   return 0;
 }
 

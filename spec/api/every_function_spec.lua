@@ -272,6 +272,7 @@ describe("every function:", function()
     new = {}, is = { G(false, nil), G(false, {}) },
     await = { E("invalid_argument", nil), E("invalid_argument", {}),
       E("timeout", nil, { code = "timeout", message = "m" }) },
+    resume = { R("#1 to '.*' %(thread expected, got nil", nil) },
     all = { R("#1 to 'all' %(list of futures expected, got nil", nil), R("#1 to 'all'", "x"),
       E("invalid_argument", { 1 }), G({}, {}), R("#2 to 'all' %(milliseconds expected.*got string", {}, "x"),
       R("#2 to 'all'.*got %-1", {}, -1) },

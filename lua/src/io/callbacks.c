@@ -184,7 +184,7 @@ static bool gives_way(lua_State *L, int at_line, const line *l) {
   if (lives && l->proc->computes) return true;
   if (!l->stopped) return false;
   lua_getiuservalue(L, at_line, WORKER);
-  bool is = lph_is_frozen(l->ctx, lua_tothread(L, -1));
+  bool is = lph_is_preempted(l->ctx, lua_tothread(L, -1));
   lua_pop(L, 1);
   return is;
 }
@@ -377,7 +377,7 @@ static int line_open(lua_State *L) {
 
 /* in_callback(): does the caller run for a line? */
 static int in_callback(lua_State *L) {
-  lua_pushboolean(L, lph_get(L)->cur->pooled);
+  lua_pushboolean(L, lph_get(L)->cur->kind == LPH_T_CALLBACK);
   return 1;
 }
 

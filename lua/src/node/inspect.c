@@ -230,7 +230,7 @@ static int push_pending_call(lua_State *L) {
   char text[PH_PROC_TEXT];
   const ph_proc *p = ph_proc_find(ctx->sys, lph_check_pid(L, 1));
   const lph_task *t = p && lph_is_lua(p) ? ((const lph_proc *)p->data)->task : NULL;
-  if (!t || !t->waits || t->over || !t->call.active) return 0;
+  if (!t || t->state != LPH_WAITING || !t->call.active) return 0;
   ph_pid target = t->w.obj.target_pid;
   const ph_nodeent *node = target ? ph_sys_node_at(ctx->sys, ph_id_node(target)) : NULL;
   lua_createtable(L, 0, 4);

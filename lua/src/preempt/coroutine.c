@@ -10,7 +10,8 @@
  * Where a coroutine that a generic `for` has resumed waits, or one of process.wrap or
  * phub.coroutine, the same happens: the loop gets its values alone, and the whole process waits.
  *
- * Any other coroutine that waits cannot take arguments: a resume that has some fails.
+ * Any other coroutine that waits cannot take arguments: a resume that has some fails, and
+ * future.resume ignores them.
  *
  * When a process is preempted there, its coroutines stop in the same way and go on in the opposite
  * order, and none of them notices. Meanwhile they look suspended to Lua, but other processes must
@@ -21,92 +22,60 @@
 #include "preempt/guest.h"
 #include "preempt/preempt.h"
 
-/* phub may run under another Lua 5.4 than it was built with. 5.4.6 has brought lua_closethread;
- * lua_resetthread takes `from` in 5.4.5 alone, and the others ignore a second argument. 5.5 has
- * only the first. */
-extern int close_thread(lua_State *co, lua_State *from) __asm__("lua_closethread")
-    __attribute__((weak));
-extern int reset_thread(lua_State *co, lua_State *from) __asm__("lua_resetthread")
-    __attribute__((weak));
-
-int lph_closethread(lua_State *co, lua_State *from) {
-  return close_thread ? close_thread(co, from) : reset_thread(co, from);
-}
-
 static lua_State *getco(lua_State *L) {
   lua_State *co = lua_tothread(L, 1);
   luaL_argexpected(L, co, 1, "thread");
   return co;
 }
 
-/* ---- Coroutines that preemption has stopped ---------------------------------------------------
- */
-
-static int co_resume(lua_State *L);
-static int wrapped(lua_State *L);
-enum { CONTEXT = 1, COROUTINE, WAITS_ALONG }; /* upvalues of both; co_resume has no COROUTINE */
-
-/* What co, which has yielded, was resuming when it did. */
-static lua_State *resumed_by(lua_State *co) {
-  lua_Debug ar;
-  if (!lua_checkstack(co, 1) || !lua_getstack(co, 0, &ar)) return NULL;
-  lua_getinfo(co, "f", &ar);
-  lua_CFunction f = lua_tocfunction(co, -1);
-  lua_pop(co, 1);
-  if (f == co_resume) return lua_tothread(co, 1);
-  return f == wrapped ? lua_tothread(co, lua_upvalueindex(COROUTINE)) : NULL;
-}
-
-/* Coroutines yield inside functions of C, but for the one that a hook has stopped, and not inside
- * these two, but when they pass it on. */
-bool lph_is_frozen(const lph_ctx *ctx, lua_State *co) {
-  lua_Debug ar;
-  if (lua_status(co) != LUA_YIELD) return false;
-  if (lph_is_task(ctx, co)) return true; /* its scheduler is phub's */
-  if (!ctx->frozen) return false;
-  if (!lua_getstack(co, 0, &ar) || !lua_getinfo(co, "S", &ar)) return false;
-  return ar.what[0] != 'C' || resumed_by(co);
-}
-
-int lph_close_chain(lph_ctx *ctx, lua_State *co, lua_State *from) {
-  lua_State *inner = lua_status(co) == LUA_YIELD ? resumed_by(co) : NULL;
-  if (inner && lua_status(inner) == LUA_YIELD) {
-    lph_level level;
-    lph_level_enter(ctx, &level, inner, co);
-    if (lph_close_chain(ctx, inner, co) != LUA_OK) lph_log_raised(ctx, inner);
-    (void)lph_level_leave(ctx, &level);
-  }
-  return lph_closethread(co, from);
-}
-
 /* ---- Waits that pass through -------------------------------------------------------------------
  */
 
-static bool is_iterator(lua_State *L, int level) {
-  lua_Debug ar;
-  if (!lua_getstack(L, level, &ar) || !lua_getinfo(L, "n", &ar)) return false;
-  return strcmp(ar.namewhat, "for iterator") == 0;
+static int co_resume(lua_State *L);
+static int co_resume_along(lua_State *L);
+static int co_step(lua_State *L);
+static int wrapped(lua_State *L);
+static int wrapped_along(lua_State *L);
+enum { CONTEXT = 1, COROUTINE }; /* upvalues; only the wrapped functions have COROUTINE */
+
+lua_State *lph_resumed_by(lua_State *co) {
+  lua_CFunction f = lph_innermost_function(co);
+  if (f == co_resume || f == co_resume_along || f == co_step) return lua_tothread(co, 1);
+  if (f == wrapped || f == wrapped_along) return lua_tothread(co, lua_upvalueindex(COROUTINE));
+  return NULL;
 }
 
-bool lph_waits_along(lua_State *L) {
+/* A tail call erases the name "for iterator". But only while a loop calls its iterator is the
+ * loop's hidden state the last local variable in scope. */
+static bool calls_iterator(lua_State *L, int level) {
   lua_Debug ar;
-  if (!lua_checkstack(L, 2) || !lua_getstack(L, 0, &ar) || !lua_getinfo(L, "f", &ar)) return false;
-  lua_CFunction f = lua_tocfunction(L, -1);
-  bool resumes = f == wrapped || f == co_resume;
-  bool always = resumes && lua_getupvalue(L, -1, WAITS_ALONG);
-  lua_pop(L, always ? 2 : 1);
-  if (!resumes) return false;
-  return always || is_iterator(L, 0) || is_iterator(L, 1); /* one of Lua's may be in between */
-}
-
-/* What L has resumed yields for a reason of phub's. */
-static int yield_too(lua_State *L, lph_ctx *ctx, lua_KFunction again) {
-  const lph_task *t = ctx->passes;
-  if (t && t->L == L) {
-    ctx->passes = NULL;
-    if (t->kind == LPH_T_FOREIGN) return lph_yield_waiting(L, t, (lua_KContext)ctx, again);
+  bool is_loop_state = false;
+  if (!lua_getstack(L, level, &ar) || !lua_checkstack(L, 1)) return false;
+  const char *name;
+  for (int i = 1; (name = lua_getlocal(L, &ar, i)); i++) {
+    lua_pop(L, 1);
+    if (strstr(name, "temporary)")) break;
+    is_loop_state = strcmp(name, "(for state)") == 0;
   }
-  return lua_yieldk(L, 0, (lua_KContext)ctx, again);
+  return is_loop_state;
+}
+
+/* A function of coroutine.wrap serves a `for` at any depth. A coroutine.resume does so only from
+ * the iterator itself: one that is further down may be a scheduler's. */
+static bool is_in_iterator(lua_State *L, lph_manner manner) {
+  enum { RESUME_FRAMES = 2 };
+  lua_Debug ar;
+  for (int level = 0; manner == LPH_WRAP || level < RESUME_FRAMES; level++) {
+    if (!lua_getstack(L, level, &ar) || !lua_getinfo(L, "nt", &ar)) return false;
+    if (ar.namewhat[0] == 'f' && strcmp(ar.namewhat, "for iterator") == 0) return true;
+    if (manner == LPH_WRAP && ar.istailcall && calls_iterator(L, level + 1)) return true;
+  }
+  return false;
+}
+
+bool lph_waits_along(lua_State *L, lph_manner manner) {
+  if (manner == LPH_RESUME || manner == LPH_WRAP) return is_in_iterator(L, manner);
+  return manner == LPH_ALONG;
 }
 
 /* ---- resume and wrap --------------------------------------------------------------------------
@@ -114,54 +83,120 @@ static int yield_too(lua_State *L, lph_ctx *ctx, lua_KFunction again) {
 
 enum { FAILED = -1, YIELDS = -2 };
 
-/* the number of results on L; FAILED, with the error there; YIELDS: L has to */
-static int resume(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs) {
+typedef struct resumed {
+  int n;           /* the number of results on L; FAILED, with the error there; YIELDS: L has to */
+  lph_task *waits; /* YIELDS: the task whose wait that is; NULL: it is a preemption */
+} resumed;
+
+static resumed fail(lua_State *L, const char *message) {
+  lua_pushstring(L, message);
+  return (resumed){FAILED, NULL};
+}
+
+/* What L has resumed yields for a reason of phub's. */
+static int yield_too(lua_State *L, const lph_task *waits, lph_manner manner, lua_KFunction again) {
+  bool tells_caller = waits && waits->L == L && waits->kind == LPH_T_FOREIGN;
+  if (tells_caller) return lph_yield_waiting(L, waits, manner, again);
+  return lua_yieldk(L, 0, manner, again);
+}
+
+static resumed resume(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs, lph_manner manner) {
   int n;
   lph_level level;
   lph_level_enter(ctx, &level, co, L);
+  level.manner = (uint8_t)manner;
   int status = lua_resume(co, L, nargs, &n);
   if (lph_level_leave(ctx, &level)) {
     lua_pop(co, n);
-    return YIELDS;
+    if (level.waits) lph_mark_in_use(co);
+    return (resumed){YIELDS, level.waits};
   }
   if (status != LUA_OK && status != LUA_YIELD) {
     lua_xmove(co, L, 1);
-    return FAILED;
+    return (resumed){FAILED, NULL};
   }
   if (!lua_checkstack(L, n + 1)) {
     lua_pop(co, n);
-    lua_pushliteral(L, "too many results to resume");
-    return FAILED;
+    return fail(L, "too many results to resume");
   }
   lua_xmove(co, L, n);
-  return n;
+  return (resumed){n, NULL};
 }
 
-/* Would the nargs values on the top be lost in co? Those of a generic `for` are, and it does not
- * matter. */
-static bool loses(lua_State *L, lua_State *co, int nargs) {
-  if (!lph_is_waiting(co) || lph_waits_along(L)) return false;
+/* after YIELDS */
+static resumed resume_stopped(lua_State *L, lph_ctx *ctx, lua_State *co, lph_manner manner) {
+  if (lua_status(co) == LUA_YIELD) lph_unmark_in_use(co);
+  return resume(L, ctx, co, 0, manner);
+}
+
+static const char loses_message[] =
+    "cannot resume with arguments: the coroutine waits in phub, and they would be lost";
+
+/* Do the nargs values on the top matter? Those of a generic `for` and of future.resume do not. */
+static bool passes_values(lua_State *L, int nargs, lph_manner manner) {
   while (nargs > 0 && lua_isnil(L, -nargs)) nargs--;
-  return nargs > 0;
+  return nargs > 0 && manner != LPH_STEP && !lph_waits_along(L, manner);
+}
+
+/* True if the main chunk has resumed co before, and the event loop has had no turn since. */
+static bool is_spinning_on(const lph_ctx *ctx, lua_State *co) {
+  const lph_task *t = lph_waiting_task(co);
+  return t && t->proc == &ctx->main_proc && t->resumed_in == *lph_slice_of(t->proc);
+}
+
+/* The coroutine continues if its state permits that, and otherwise yields phub.future.waiting
+ * again. Nothing preempts the main chunk, so there such a poll may give the event loop a turn. */
+static resumed poll_waiting(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs,
+                            lph_manner manner) {
+  if (passes_values(L, nargs, manner)) return fail(L, loses_message);
+  bool is_main = ctx->cur == &ctx->main_task && !ctx->closing;
+  bool wants_turn = is_main && (manner == LPH_STEP || is_spinning_on(ctx, co));
+  resumed r = resume(L, ctx, co, 0, manner);
+  bool waits = wants_turn && r.n == 1 && lua_status(co) == LUA_YIELD &&
+               lph_suspension_of(ctx, co) == LPH_CO_WAITS;
+  if (waits) ctx->poll_turn(ctx, L);
+  return r;
+}
+
+/* A coroutine that the event loop has continued, and that is preempted, still seems to wait for its
+ * own process. */
+static resumed resume_busy(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs,
+                           lph_manner manner) {
+  if (!lph_preempted_task(ctx, co)) return fail(L, "cannot resume non-suspended coroutine");
+  if (passes_values(L, nargs, manner)) return fail(L, loses_message);
+  lua_rawgetp(L, LUA_REGISTRYINDEX, &lph_waiting_key);
+  return (resumed){1, NULL};
 }
 
 /* with the nargs values on the top as arguments */
-static int resume_first(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs) {
-  if (lph_is_frozen(ctx, co)) {
-    lua_pushliteral(L, "cannot resume non-suspended coroutine");
-    return FAILED;
+static resumed resume_first(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs,
+                            lph_manner manner) {
+  lph_suspension why = lua_status(co) == LUA_YIELD ? lph_suspension_of(ctx, co) : LPH_CO_YIELDED;
+  if (why == LPH_CO_WAITS) return poll_waiting(L, ctx, co, nargs, manner);
+  if (why != LPH_CO_YIELDED) return resume_busy(L, ctx, co, nargs, manner);
+  if (nargs) {
+    if (!lua_checkstack(co, nargs)) return fail(L, "too many arguments to resume");
+    lua_xmove(L, co, nargs);
   }
-  if (nargs && loses(L, co, nargs)) {
-    lua_pushliteral(L, "cannot resume with arguments: the coroutine waits in phub, and they would "
-                       "be lost");
-    return FAILED;
-  }
-  if (!lua_checkstack(co, nargs)) {
-    lua_pushliteral(L, "too many arguments to resume");
-    return FAILED;
-  }
-  lua_xmove(L, co, nargs);
-  return resume(L, ctx, co, nargs);
+  return resume(L, ctx, co, nargs, manner);
+}
+
+static bool is_suspended(const lph_ctx *ctx, lua_State *co) { /* its status is LUA_YIELD */
+  lph_suspension why = lph_suspension_of(ctx, co);
+  return why == LPH_CO_PREEMPTED ? lph_preempted_task(ctx, co) != NULL : why != LPH_CO_IN_USE;
+}
+
+/* Ends the wait of co as well, and the coroutines that wait with it. */
+static int close_with_task(lua_State *L, lph_ctx *ctx, lua_State *co) {
+  lph_level level;
+  lph_task *t = ctx->closing ? NULL : lph_waiting_task(co);
+  if (!t && lph_is_preempted(ctx, co)) t = lph_preempted_task(ctx, co);
+  if (t) lph_begin_close(t);
+  lph_level_enter(ctx, &level, co, L);
+  int status = lph_close_chain(ctx, co, L);
+  (void)lph_level_leave(ctx, &level);
+  if (t) lph_task_put(t, false);
+  return status;
 }
 
 /* What runs now has to end: closes the coroutine where it stands. The marks are unset meanwhile, so
@@ -173,12 +208,8 @@ static int leave(lua_State *L, lph_ctx *ctx, lua_State *co) {
   ph_bytes *killed = p ? p->killed : NULL;
   *mark = NULL;
   if (killed) p->killed = NULL;
-  if (lua_status(co) != LUA_OK) {
-    lph_level level;
-    lph_level_enter(ctx, &level, co, L);
-    lph_closethread(co, L);
-    (void)lph_level_leave(ctx, &level);
-  }
+  int status = lua_status(co);
+  if (status == LUA_YIELD ? is_suspended(ctx, co) : status != LUA_OK) close_with_task(L, ctx, co);
   ph_bytes_unref(ctx->env, *mark);
   *mark = reason;
   if (killed) {
@@ -188,31 +219,46 @@ static int leave(lua_State *L, lph_ctx *ctx, lua_State *co) {
   return lph_yield_exit(L);
 }
 
-static int resume_over(lua_State *L, lph_ctx *ctx, int n);
+static int resume_over(lua_State *L, lph_ctx *ctx, resumed r, lph_manner manner);
 
 static int resume_again(lua_State *L, int status, lua_KContext k) {
-  lph_ctx *ctx = (lph_ctx *)k;
+  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
+  lph_manner manner = (lph_manner)k;
   (void)status;
   lua_settop(L, 1); /* without lph_yield_waiting's mark */
-  return resume_over(L, ctx, resume(L, ctx, lua_tothread(L, 1), 0));
+  return resume_over(L, ctx, resume_stopped(L, ctx, lua_tothread(L, 1), manner), manner);
 }
 
-static int resume_over(lua_State *L, lph_ctx *ctx, int n) {
-  if (n == YIELDS) return yield_too(L, ctx, resume_again);
+static int resume_over(lua_State *L, lph_ctx *ctx, resumed r, lph_manner manner) {
+  if (r.n == YIELDS) return yield_too(L, r.waits, manner, resume_again);
   if (lph_exiting(ctx)) return leave(L, ctx, lua_tothread(L, 1));
-  lua_pushboolean(L, n >= 0);
-  if (n < 0) {
+  lua_pushboolean(L, r.n >= 0);
+  if (r.n < 0) {
     lua_insert(L, -2);
     return 2;
   }
-  lua_insert(L, -(n + 1));
-  return n + 1;
+  lua_insert(L, -(r.n + 1));
+  return r.n + 1;
+}
+
+static int resume_argument(lua_State *L, lph_manner manner) {
+  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
+  lua_State *co = getco(L);
+  return resume_over(L, ctx, resume_first(L, ctx, co, lua_gettop(L) - 1, manner), manner);
 }
 
 static int co_resume(lua_State *L) {
-  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1));
-  lua_State *co = getco(L);
-  return resume_over(L, ctx, resume_first(L, ctx, co, lua_gettop(L) - 1));
+  return resume_argument(L, LPH_RESUME);
+}
+
+/* phub.coroutine.resume */
+static int co_resume_along(lua_State *L) {
+  return resume_argument(L, LPH_ALONG);
+}
+
+/* future.resume */
+static int co_step(lua_State *L) {
+  return resume_argument(L, LPH_STEP);
 }
 
 /* Up to Lua 5.4.2, coroutine.wrap ignores errors of the <close> variables that it closes. */
@@ -243,45 +289,53 @@ static int raise_of(lua_State *L, lph_ctx *ctx, lua_State *co) {
   return lua_error(L);
 }
 
-static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, int n);
+static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r, lph_manner manner);
 
 static int wrapped_again(lua_State *L, int status, lua_KContext k) {
-  lph_ctx *ctx = (lph_ctx *)k;
+  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
   lua_State *co = lua_tothread(L, lua_upvalueindex(COROUTINE));
+  lph_manner manner = (lph_manner)k;
   (void)status;
   lua_settop(L, 0); /* without lph_yield_waiting's mark */
-  return wrapped_over(L, ctx, co, resume(L, ctx, co, 0));
+  return wrapped_over(L, ctx, co, resume_stopped(L, ctx, co, manner), manner);
 }
 
-static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, int n) {
-  if (n == YIELDS) return yield_too(L, ctx, wrapped_again);
+static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r, lph_manner manner) {
+  if (r.n == YIELDS) return yield_too(L, r.waits, manner, wrapped_again);
   if (lph_exiting(ctx)) return leave(L, ctx, co);
-  return n >= 0 ? n : raise_of(L, ctx, co);
+  return r.n >= 0 ? r.n : raise_of(L, ctx, co);
+}
+
+static int resume_upvalue(lua_State *L, lph_manner manner) {
+  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
+  lua_State *co = lua_tothread(L, lua_upvalueindex(COROUTINE));
+  return wrapped_over(L, ctx, co, resume_first(L, ctx, co, lua_gettop(L), manner), manner);
 }
 
 static int wrapped(lua_State *L) {
-  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1));
-  lua_State *co = lua_tothread(L, lua_upvalueindex(COROUTINE));
-  return wrapped_over(L, ctx, co, resume_first(L, ctx, co, lua_gettop(L)));
+  return resume_upvalue(L, LPH_WRAP);
 }
 
-static int wrap(lua_State *L, bool waits_along) {
+static int wrapped_along(lua_State *L) {
+  return resume_upvalue(L, LPH_ALONG);
+}
+
+static int wrap(lua_State *L, lua_CFunction resumes) {
   luaL_checktype(L, 1, LUA_TFUNCTION);
   lua_pushvalue(L, lua_upvalueindex(CONTEXT));
   lua_State *co = lua_newthread(L);
   lua_pushvalue(L, 1);
   lua_xmove(L, co, 1);
-  if (waits_along) lua_pushboolean(L, 1);
-  lua_pushcclosure(L, wrapped, waits_along ? WAITS_ALONG : COROUTINE);
+  lua_pushcclosure(L, resumes, COROUTINE);
   return 1;
 }
 
 static int co_wrap(lua_State *L) {
-  return wrap(L, false);
+  return wrap(L, wrapped);
 }
 
 int lph_wrap(lua_State *L) {
-  return wrap(L, true);
+  return wrap(L, wrapped_along);
 }
 
 /* ---- close and status -------------------------------------------------------------------------
@@ -290,7 +344,7 @@ int lph_wrap(lua_State *L) {
 static const char *state_of(lua_State *L, lph_ctx *ctx, lua_State *co) {
   lua_Debug ar;
   if (L == co) return "running";
-  if (lua_status(co) == LUA_YIELD) return lph_is_frozen(ctx, co) ? "normal" : "suspended";
+  if (lua_status(co) == LUA_YIELD) return is_suspended(ctx, co) ? "suspended" : "normal";
   if (lua_status(co) != LUA_OK) return "dead";
   if (lua_getstack(co, 0, &ar)) return "normal";
   return lua_gettop(co) == 0 ? "dead" : "suspended";
@@ -316,10 +370,7 @@ static int co_close(lua_State *L) {
   const char *state = state_of(L, ctx, co);
   if (state[0] != 's' && state[0] != 'd')
     return luaL_error(L, "cannot close a %s coroutine", state);
-  lph_level level;
-  lph_level_enter(ctx, &level, co, L);
-  int status = lph_closethread(co, L);
-  (void)lph_level_leave(ctx, &level);
+  int status = close_with_task(L, ctx, co);
   if (lph_exiting(ctx)) return lph_yield_exit(L);
   if (status == LUA_OK) {
     lua_pushboolean(L, 1);
@@ -375,6 +426,10 @@ static int safe_xpcall(lua_State *L) {
   return xpcall_over(L, lua_pcallk(L, n - 2, LUA_MULTRET, 2, k, xpcall_over), k);
 }
 
+bool lph_is_xpcall(lua_CFunction f) {
+  return f == safe_xpcall;
+}
+
 static const luaL_Reg base_functions[] = {
     {"pcall", safe_pcall}, {"xpcall", safe_xpcall}, {NULL, NULL}};
 
@@ -384,39 +439,12 @@ static const luaL_Reg functions[] = {{"resume", co_resume},
                                      {"status", co_status},
                                      {NULL, NULL}};
 
-/* core.resume_along: coroutine.resume, which waits where the coroutine does, for phub.coroutine */
-static void set_resume_along(lph_ctx *ctx, lua_State *L) {
-  lua_pushlightuserdata(L, ctx);
-  lua_pushnil(L);
-  lua_pushboolean(L, 1);
-  lua_pushcclosure(L, co_resume, WAITS_ALONG);
-  lua_setfield(L, -2, "resume_along");
-}
+static const luaL_Reg core_functions[] = {
+    {"resume_along", co_resume_along}, {"resume_step", co_step}, {NULL, NULL}};
 
 void lph_open_coroutine(lph_ctx *ctx, lua_State *L) {
-  set_resume_along(ctx, L);
+  lph_setfuncs(ctx, L, core_functions);
   lph_replace(ctx, L, LUA_COLIBNAME, functions);
   lph_replace(ctx, L, LUA_GNAME, base_functions);
   lph_open_modules(ctx, L);
-}
-
-/* ---- Coroutines of the user's that wait ---- */
-
-bool lph_is_waiting(lua_State *co) {
-  return lua_status(co) == LUA_YIELD && lua_gettop(co) > 0 &&
-         lua_touserdata(co, -1) == &lph_waiting_key;
-}
-
-int lph_yield_waiting(lua_State *L, const lph_task *t, lua_KContext ctx, lua_KFunction k) {
-  luaL_checkstack(L, 3, NULL);
-  if (!t->looped) {
-    lua_pushlightuserdata(L, (void *)&lph_waiting_key); /* stays: see lph_is_waiting */
-    lua_rawgetp(L, LUA_REGISTRYINDEX, &lph_waiting_key);
-    return lua_yieldk(L, 1, ctx, k);
-  }
-  lph_slot_push(t->ctx, L, t->loop);
-  lua_getfield(L, -1, "pause");
-  lua_remove(L, -2);
-  lua_callk(L, 0, 0, ctx, k);
-  return k(L, LUA_OK, ctx);
 }

@@ -163,7 +163,7 @@ bool lph_arm_for_sample(lph_ctx *ctx) {
  */
 
 static bool may_preempt(lph_ctx *ctx, const lph_task *t) {
-  if (t->kind == LPH_T_FOREIGN) return t->proc && t->proc != &ctx->main_proc;
+  if (lph_is_extra(t)) return t->proc && t->proc != &ctx->main_proc;
   return t->kind != LPH_T_MAIN;
 }
 
@@ -180,6 +180,8 @@ static void set_up(lph_ctx *ctx, lph_level *v, lua_State *L) {
   v->L = L;
   v->up = ctx->level;
   v->counted = NULL;
+  v->waits = NULL;
+  v->manner = LPH_NOT_RESUMED;
   v->called = CALLED;
   v->counts = v->waited = 0;
   v->fixed = v->watched = false;
@@ -222,7 +224,7 @@ void lph_level_enter(lph_ctx *ctx, lph_level *v, lua_State *L, lua_State *from) 
 bool lph_level_leave(lph_ctx *ctx, lph_level *v) {
   pop(ctx, v);
   if (v->base && v->base->raises >= RELENTLESS) arm(ctx, v->up, 1);
-  if (ctx->passes) return true;
+  if (v->waits) return true;
   if (!ctx->gives_way) return false;
   ctx->unwound++;
   return true;
@@ -237,7 +239,7 @@ void lph_task_enter(lph_task *t, lph_level *v, bool fixed) {
   v->from = NULL;
   v->stuck_cpu = v->watch_cpu = 0;
   let_in(ctx); /* an error may have left it out */
-  ctx->marked = fixed ? 0 : t->frozen;
+  ctx->marked = fixed ? 0 : t->stopped;
   lph_task_thaw(t);
   if (may && ctx->slices++ == 0) ph_rt_slice_begin(ctx->rt);
   push(ctx, v);
@@ -247,7 +249,9 @@ void lph_task_enter(lph_task *t, lph_level *v, bool fixed) {
 
 static void set_computes(const lph_task *t, bool computes) {
   if (!t->proc || !ph_proc_find(t->ctx->sys, t->self)) return;
-  if (t->pooled || t->proc->task == t) t->proc->computes = computes;
+  if (t->kind == LPH_T_FOREIGN) return;
+  t->proc->computes = computes;
+  if (computes && t->proc->foreign) ++*lph_slice_of(t->proc);
 }
 
 void lph_task_leave(lph_task *t, lph_level *v) {
@@ -258,16 +262,16 @@ void lph_task_leave(lph_task *t, lph_level *v) {
   ctx->loses = false;
   if (!ctx->gives_way) return;
   ctx->gives_way = false;
-  t->frozen = ctx->unwound + 1;
+  t->stopped = ctx->unwound + 1;
   ctx->unwound = 0;
-  ctx->frozen += t->frozen;
+  ctx->preempted += t->stopped;
   set_computes(t, true);
 }
 
 void lph_task_thaw(lph_task *t) {
-  if (!t->frozen) return;
-  t->ctx->frozen -= t->frozen;
-  t->frozen = 0;
+  if (!t->stopped) return;
+  t->ctx->preempted -= t->stopped;
+  t->stopped = 0;
   set_computes(t, false);
 }
 

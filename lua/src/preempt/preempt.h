@@ -2,20 +2,39 @@
 #ifndef LPH_PREEMPT_H
 #define LPH_PREEMPT_H
 
+#include "preempt/suspended.h"
+#include "preempt/task_state.h"
 #include "values/values.h"
 
 /* task.c */
 lph_task *lph_task_get(lph_ctx *ctx, lph_kind kind); /* with a fresh coroutine; NULL: no memory */
 void lph_task_put(lph_task *t, bool clean);          /* clean: its coroutine may be used again */
 void lph_task_clear(lph_task *t);                    /* what its last wait left */
-/* The one place where phub resumes a coroutine. Never raises. */
-int lph_resume(lph_task *t, lua_State *from, int nargs, int *nres);
+/* Why the coroutine of a task has come back to the scheduler. */
+typedef enum lph_why {
+  LPH_WAITS,
+  LPH_GIVES_WAY, /* it was preempted, or a coroutine of phub's has made a bare yield */
+  LPH_YIELDS,    /* a coroutine of the user's has yielded values of its own */
+  LPH_EXITS,     /* it has yielded, and must not go on: its process ends, or it was abandoned */
+  LPH_RETURNS,
+  LPH_DIES /* of an error that nothing has caught */
+} lph_why;
+
+typedef struct lph_outcome {
+  uint16_t why;
+  uint16_t status; /* of lua_resume */
+  int count;       /* YIELDS, RETURNS: the values on its stack */
+} lph_outcome;
+
+/* The one place where phub resumes a coroutine, with t->nargs arguments. Never raises. */
+lph_outcome lph_resume(lph_task *t, lua_State *from);
 /* Does co belong to a task, and does the program know it? */
 bool lph_is_task(const lph_ctx *ctx, lua_State *co);
 void lph_open_task(lph_ctx *ctx, lua_State *L);
 void lph_close(lph_task *t); /* ends its coroutine where it stands; <close> variables run */
-void lph_log_raised(lph_ctx *ctx, lua_State *co); /* what they raised; it is taken from co */
-bool lph_exiting(lph_ctx *ctx);                   /* what runs now has to end */
+/* The program is about to close the coroutine of t, and then calls lph_task_put. */
+void lph_begin_close(lph_task *t);
+bool lph_exiting(lph_ctx *ctx); /* what runs now has to end */
 /* ... and gives way to the scheduler; where it cannot it raises, which no pcall keeps (coroutine.c)
  */
 int lph_yield_exit(lua_State *L);
@@ -26,11 +45,11 @@ ph_list *lph_foreign(lph_ctx *ctx,
 /* preempt.c: levels are entered and left in pairs, around lua_resume and closes of coroutines */
 void lph_preempt_start(lph_ctx *ctx);
 void lph_task_enter(lph_task *t, lph_level *v, bool fixed);
-void lph_task_leave(lph_task *t, lph_level *v);
+void lph_task_leave(lph_task *t, lph_level *v); /* sets t->stopped if it was preempted */
 void lph_task_thaw(lph_task *t); /* what was stopped with it goes on, or never will */
 void lph_level_enter(lph_ctx *ctx, lph_level *v, lua_State *L, lua_State *from);
-/* true: it was preempted, or waits with what has resumed it: that yields too, and resumes it again
- */
+/* true: it was preempted, or waits with what has resumed it (v->waits): that yields too, and
+ * resumes it again */
 bool lph_level_leave(lph_ctx *ctx, lph_level *v);
 void lph_lose_slice(lph_ctx *ctx, lua_State *L); /* what runs in L gives way soon, if it can */
 /* The task that runs now is not preempted before it waits, but held to unyieldable_timeout. */
@@ -88,20 +107,24 @@ void lph_open_userhook(lph_ctx *ctx, lua_State *L);
 bool lph_undisturbed(lph_ctx *ctx, lua_State *co); /* is co inside process.undisturbed? */
 void lph_open_undisturbed(lph_ctx *ctx, lua_State *L);
 
-/* coroutine.c */
-/* L has resumed another coroutine. Does it wait with that one, as a whole? So it does where a
- * generic `for` asks the other one for values, and with those that process.wrap makes. */
-bool lph_waits_along(lua_State *L);
-int lph_wrap(lua_State *L); /* process.wrap */
-/* Has preemption stopped co, or a coroutine that it has resumed? */
-bool lph_is_frozen(const lph_ctx *ctx, lua_State *co);
+/* close.c */
 int lph_closethread(lua_State *co, lua_State *from);
-/* closes what a preempted coroutine has resumed, innermost first, and then itself */
+/* Closes the coroutines that have stopped with co, innermost first, and then co. Logs the errors of
+ * the inner ones. */
 int lph_close_chain(lph_ctx *ctx, lua_State *co, lua_State *from);
-/* Yields from L, the coroutine of a FOREIGN task, to whoever has resumed that; then k goes on, with
- * a mark on the top of the stack unless the coroutine is a thread of some loop. */
-int lph_yield_waiting(lua_State *L, const lph_task *t, lua_KContext ctx, lua_KFunction k);
-bool lph_is_waiting(lua_State *co); /* ... has it done so? Not of threads of loops */
+/* The same for phub's own reasons, so it also logs an error of co's <close> variables. Returns
+ * false if co must not be used again. */
+bool lph_close_and_log(lph_ctx *ctx, lua_State *co, lua_State *from);
+
+/* coroutine.c */
+/* L has resumed another coroutine in that manner. Does it wait with that one, as a whole? So it
+ * does where a generic `for` asks the other one for values, and with those that process.wrap makes.
+ */
+bool lph_waits_along(lua_State *L, lph_manner manner);
+int lph_wrap(lua_State *L); /* process.wrap */
+/* What co, which has yielded, was resuming when it did; or NULL. */
+lua_State *lph_resumed_by(lua_State *co);
+bool lph_is_xpcall(lua_CFunction f);
 void lph_open_coroutine(lph_ctx *ctx, lua_State *L);
 
 #endif

@@ -34,6 +34,7 @@ lph_task *lph_task_get(lph_ctx *ctx, lph_kind kind) {
     return NULL;
   }
   t->kind = (uint8_t)kind;
+  lph_task_becomes(t, LPH_READY);
   ph_list_init(&t->list);
   if (!lua_gethook(ctx->main) && !lua_gethook(t->L)) return t;
   if (lph_hook_copy(ctx, ctx->main, t->L) == 0) return t;
@@ -54,13 +55,13 @@ static void task_free(lph_task *t) {
   lph_slot_drop(t->ctx, t->slot);
   lph_slot_drop(t->ctx, t->loop);
   lph_slot_drop(t->ctx, t->match);
-  if (t->guard) *t->guard = NULL;
+  ph_free(t->ctx->env, t->place);
   ph_free(t->ctx->env, t);
 }
 
 /* Can nobody tell its coroutine from a new one? */
 static bool as_new(const lph_task *t) {
-  return !t->known && !t->ctx->all_known && !lua_gethook(t->L);
+  return !t->known && !t->spoiled && !t->ctx->all_known && !lua_gethook(t->L);
 }
 
 /* Between its callbacks a server has no coroutine. So the last one keeps the debug hook that the
@@ -77,6 +78,7 @@ ph_list *lph_foreign(lph_ctx *ctx, lph_proc *lp) {
   lph_rare *rare = lp->foreign ? NULL : ph_zalloc(ctx->env, sizeof *rare);
   if (rare) {
     ph_list_init(&rare->foreign);
+    rare->slice = 1;
     lp->foreign = &rare->foreign;
   }
   return lp->foreign;
@@ -101,20 +103,27 @@ static void take_hook(lph_task *t) {
   t->hooked = last && lph_hook_copy(t->ctx, last->L, t->L) == 0;
 }
 
-void lph_task_put(lph_task *t, bool clean) {
-  lph_ctx *ctx = t->ctx;
+/* Nothing continues the wait of t, or what its preemption has stopped. */
+static inline void cut_off(lph_task *t) {
   ph_wait_cancel(&t->w);
   lph_task_clear(t);
+  lph_task_thaw(t);
+  if (t->kind != LPH_T_FOREIGN) return;
+  lph_void_ticket(t);
+  lph_wake_joiner(t);
+}
+
+void lph_task_put(lph_task *t, bool clean) {
+  lph_ctx *ctx = t->ctx;
+  cut_off(t);
   ph_bytes_unref(ctx->env, t->exit_reason);
   t->exit_reason = NULL;
   ph_list_remove(&t->list);
   for (lph_made *m; (m = t->made); ph_free(ctx->env, m)) t->made = m->next;
-  lph_task_thaw(t);
+  lph_task_becomes(t, LPH_IDLE);
   if (clean && t->hooked && keep_hook(t)) return;
   if (clean && ctx->pooled < LPH_MAX_POOL && !ctx->closing && as_new(t)) {
-    lph_slot_drop(ctx, t->loop);
-    lph_slot_drop(ctx, t->match);
-    t->loop = t->match = 0;
+    PH_ASSERT(t->kind != LPH_T_FOREIGN);
     lua_settop(t->L, 0);
     t->next = ctx->pool;
     ctx->pool = t;
@@ -128,52 +137,83 @@ lua_State *lph_resumer(lph_ctx *ctx) {
   return ctx->driving ? ctx->driving : ctx->main;
 }
 
-int lph_resume(lph_task *t, lua_State *from, int nargs, int *nres) {
+static bool has_to_end(const lph_task *t) {
+  const lph_proc *lp = t->proc;
+  if (t->state == LPH_CANCELLED) return true;
+  if (!lp) return t->exit_reason != NULL;
+  return lp->exit_reason || (lp->p && lp->p->killed);
+}
+
+/* The one function that interprets a yield. A wait has changed the state before it yielded, so a
+ * task that is still RUNNING was preempted, exits, or has called coroutine.yield. */
+static lph_why interpret_yield(lph_task *t) {
+  bool is_running = t->state == LPH_RUNNING;
+  if (has_to_end(t)) {
+    lph_task_thaw(t);
+    if (is_running) lph_task_becomes(t, LPH_CANCELLED);
+    return LPH_EXITS;
+  }
+  if (!is_running) return LPH_WAITS;
+  if (t->stopped) {
+    lph_task_becomes(t, LPH_PREEMPTED);
+    return LPH_GIVES_WAY;
+  }
+  bool is_foreign = t->kind == LPH_T_FOREIGN;
+  lph_task_becomes(t, is_foreign ? LPH_FINISHED : LPH_READY);
+  return is_foreign ? LPH_YIELDS : LPH_GIVES_WAY;
+}
+
+lph_outcome lph_resume(lph_task *t, lua_State *from) {
   lph_ctx *ctx = t->ctx;
   lph_task *cur = ctx->cur;
   lph_level level;
+  int count, nargs = t->nargs;
+  PH_ASSERTF(lph_may_resume(t, LPH_BY_SCHEDULER), "the scheduler resumes a task that is %s",
+             lph_state_rules[t->state].name);
   if (t->kind == LPH_T_PROC && t->proc->hooked && !t->hooked) take_hook(t);
+  t->nargs = 0;
   ctx->cur = t;
   ctx->depth++;
-  t->waits = false;
   lph_task_enter(t, &level, t->hold);
-  int status = lua_resume(t->L, from, nargs, nres);
+  lph_task_becomes(t, LPH_RUNNING);
+  int status = lua_resume(t->L, from, nargs, &count);
   lph_task_leave(t, &level);
   ctx->depth--;
   ctx->cur = cur;
-  return status;
+  lph_why why = status == LUA_OK ? LPH_RETURNS : LPH_DIES;
+  if (status == LUA_YIELD) {
+    why = interpret_yield(t);
+    if (count && why != LPH_YIELDS) lua_pop(t->L, count);
+  } else {
+    lph_task_becomes(t, LPH_FINISHED);
+  }
+  return (lph_outcome){(uint16_t)why, (uint16_t)status, count};
 }
 
-static int log_raised(lua_State *L) {
-  lua_State *co = lua_touserdata(L, 1);
-  char text[LPH_TEXT];
-  lua_xmove(co, L, 1);
-  lph_text(L, -1, text, sizeof text);
-  ph_logf(lph_of(L)->env, PH_LOG_ERROR, "an error in a <close> variable: %s", text);
-  return 0;
-}
-
-void lph_log_raised(lph_ctx *ctx, lua_State *co) {
-  if (lua_gettop(co)) (void)lph_protected(ctx, log_raised, co);
+void lph_begin_close(lph_task *t) {
+  cut_off(t);
+  ph_list_remove(&t->list); /* the end of its process must not release it meanwhile */
+  lph_task_becomes(t, LPH_CLOSING);
 }
 
 void lph_close(lph_task *t) {
   lph_ctx *ctx = t->ctx;
-  ph_wait_cancel(&t->w);
-  lph_task_clear(t);
+  cut_off(t);
   if (ctx->closing) return;
-  int before = lua_status(t->L);
-  if (before != LUA_OK) {
+  /* The program may be running a coroutine of its own. That one finds its ticket void. */
+  if (t->kind == LPH_T_FOREIGN && lph_is_active(t->L)) return;
+  lph_task_becomes(t, LPH_CLOSING);
+  if (lua_status(t->L) != LUA_OK) {
     lph_task *cur = ctx->cur;
     lph_level level;
     ctx->cur = t;
     lph_task_enter(t, &level, true);
-    if (lph_close_chain(ctx, t->L, lph_resumer(ctx)) != LUA_OK && before == LUA_YIELD)
-      lph_log_raised(ctx, t->L);
+    if (!lph_close_and_log(ctx, t->L, lph_resumer(ctx))) t->spoiled = true;
     lph_task_leave(t, &level);
     ctx->cur = cur;
   }
   lua_settop(t->L, 0);
+  lph_task_becomes(t, LPH_FINISHED);
 }
 
 bool lph_exiting(lph_ctx *ctx) {
@@ -228,7 +268,7 @@ static int co_running(lua_State *L) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1));
   if (ctx->cur->L == L && !ctx->cur->known) {
     ctx->cur->known = true;
-    if (ctx->cur->kind == LPH_T_PROC || ctx->cur->kind == LPH_T_START) remember(L, ctx);
+    if (ctx->cur->kind != LPH_T_MAIN && ctx->cur->kind != LPH_T_FOREIGN) remember(L, ctx);
   }
   lua_pushboolean(L, lua_pushthread(L));
   return 2;

@@ -19,7 +19,8 @@ enum {
 static const lph_task *calling(ph_sys *s, ph_pid pid) {
   const ph_proc *p = ph_proc_find(s, pid);
   const lph_task *t = p && lph_is_lua(p) ? ((const lph_proc *)p->data)->task : NULL;
-  bool waits = t && t->waits && (!t->over || t->err == PH_ETIMEOUT);
+  if (!t) return NULL;
+  bool waits = t->state == LPH_WAITING || (t->state == LPH_WOKEN && t->err == PH_ETIMEOUT);
   return waits && t->w.obj.target_pid ? t : NULL;
 }
 

@@ -19,7 +19,7 @@ static int ask(lua_State *L) {
   return 1;
 }
 
-void lph_ask_loops(lua_State *L, lph_task *t) {
+bool lph_ask_loops(lua_State *L, lph_task *t) {
   lph_ctx *ctx = t->ctx;
   lua_State *co = t->L;
   luaL_checkstack(co, 4, NULL);
@@ -34,59 +34,9 @@ void lph_ask_loops(lua_State *L, lph_task *t) {
     if (co != L) lua_xmove(co, L, 1);
     lua_error(L);
   }
-  t->looped = lua_istable(co, -1);
+  bool is_thread = lua_istable(co, -1);
   lph_slot_set(ctx, co, t->loop);
-}
-
-/* ---- Coroutines that their loop has dropped
- *
- * phub does not keep such a coroutine alive: it belongs to its loop. On its stack stands a userdata
- * with a finalizer, which in turn refers to the coroutine. So that exists until the finalizer has
- * run. */
-
-static int guard_gc(lua_State *L) {
-  lph_task **guard = lua_touserdata(L, 1), *t = *guard;
-  if (!t) return 0;
-  lph_proc *lp = t->proc;
-  *guard = NULL;
-  t->guard = NULL;
-  lua_getiuservalue(L, 1, 1);
-  lph_slot_set(t->ctx, L, t->slot);
-  /* somebody may be going through the list that t is in: it is freed in the next turn */
-  t->looped = false;
-  t->abandoned = true;
-  lph_wait_drop(t);
-  if (lph_pause(t) < 0) return 0; /* no memory: it is freed when the process ends */
-  if (lp && lp->p && lp->listens) ph_ready(lp->p); /* t may have been woken for a message */
-  return 0;
-}
-
-/* stack: task */
-static int make_guard(lua_State *L) {
-  lph_task *t = lua_touserdata(L, 1);
-  lph_task **guard = lua_newuserdatauv(L, sizeof(lph_task *), 1);
-  *guard = NULL;
-  lua_pushthread(t->L);
-  lua_xmove(t->L, L, 1);
-  lua_setiuservalue(L, -2, 1);
-  if (luaL_newmetatable(L, "phub.guard")) {
-    lua_pushcfunction(L, guard_gc);
-    lua_setfield(L, -2, "__gc");
-  }
-  lua_setmetatable(L, -2);
-  *guard = t;
-  t->guard = guard;
-  return 1;
-}
-
-void lph_push_guard(lua_State *L, lph_task *t) {
-  luaL_checkstack(L, 2, NULL);
-  luaL_checkstack(t->L, 1, NULL);
-  lua_pushcfunction(L, make_guard);
-  lua_pushlightuserdata(L, t);
-  if (lua_pcall(L, 1, 1, 0) == LUA_OK) return;
-  lph_wait_drop(t);
-  lua_error(L);
+  return is_thread;
 }
 
 static int call_wake(lua_State *L) {
@@ -97,17 +47,10 @@ static int call_wake(lua_State *L) {
   return 0;
 }
 
-static void wake_again(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
-  lph_task *t = (lph_task *)w;
-  (void)err, (void)msg, (void)reason; /* t holds those of its wait */
-  if (t->looped) lph_wake_loop(t);
-}
-
 void lph_wake_loop(lph_task *t) {
   lph_ctx *ctx = t->ctx;
   if (lph_protected(ctx, call_wake, t) != PH_ENOMEM) return;
-  ph_waiter_init(ctx->sys, &t->w, wake_again);
-  if (ph_wait(&t->w, 0) < 0)
+  if (lph_put_off(t) < 0)
     ph_logf(ctx->env, PH_LOG_ERROR, "out of memory: a coroutine does not go on");
 }
 

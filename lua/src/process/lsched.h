@@ -10,7 +10,7 @@
 
 /* A process and its callbacks take turns only where they wait. */
 static inline bool lph_another_computes(lph_proc *lp) {
-  return lp->held = lp->computes && !(lp->task && lp->task->frozen);
+  return lp->held = lp->computes && !(lp->task && lp->task->state == LPH_PREEMPTED);
 }
 
 /* sched.c */
@@ -25,8 +25,11 @@ lph_proc *lph_spawn(lph_ctx *ctx, lua_State *L, int nargs);
  */
 int lph_made_new(lph_ctx *ctx, ph_proc *p, bool link);
 ph_run lph_end(lph_proc *lp, ph_bytes *reason); /* ends it of its own accord; takes reason */
-/* the woken wait of a START or FOREIGN task goes on */
+/* A START, FOREIGN or CALLBACK task has its turn. Its state says what happens. */
 void lph_go_on(lph_task *t);
+
+/* extra.c */
+void lph_extra_go_on(lph_task *t); /* lph_go_on, for a FOREIGN or CALLBACK task */
 /* One more coroutine for a process (lp NULL: it is not Lua's). It runs the function on its stack,
  * with t->nargs arguments, at lph_go_on; then, or when the process ends, it is gone. NULL: no
  * memory. */
@@ -35,20 +38,50 @@ lph_task *lph_task_more(lph_ctx *ctx, lph_proc *lp, ph_pid self);
 /* wait.c */
 /* The coroutine that waits when L does: L itself, or one that waits along. */
 lua_State *lph_waits_as(lua_State *L, const lph_ctx *ctx);
-/* Yields until t, whose coroutine is lph_waits_as(L), goes on with k. */
-int lph_yield(lua_State *L, lph_task *t, lua_KFunction k);
+/* As lph_wait, until a message comes or the waiter of t is done. Not for the main chunk. */
+int lph_wait_for_mail(lua_State *L, lph_task *t, lua_KFunction k);
+/* Does L run inside co, by resumes of phub's? */
+bool lph_runs_inside(const lph_ctx *ctx, const lua_State *L, const lua_State *co);
+/* Yields from L, which runs inside the coroutine of t, and so do all coroutines up to that one. */
+int lph_yield_inside(lua_State *L, lph_task *t, lua_KContext ctx, lua_KFunction k);
+int lph_refuse_resume(lua_State *L); /* raises: Lua's own resume has entered a coroutine in use */
 /* Does the process wait as a whole? A coroutine of the user's may wait while its process goes on.
  */
 bool lph_waits_itself(const lph_task *t);
 int lph_calling_self(lua_State *L); /* nil, err: a call that only its own caller could answer */
-/* A START task that gave way goes on at the loop's next turn. Those that compute take turns. */
-int lph_pause(lph_task *t);
-int lph_put_off(lph_task *t); /* the same for one whose wait is over, and that has its result */
+/* t gets lph_go_on in the loop's next turn, and keeps the result of its wait. Starts that compute
+ * take turns. */
+int lph_put_off(lph_task *t);
 bool lph_can_wait(lua_State *L, lph_ctx *ctx);
 void lph_cannot_wait(lua_State *L);
 void lph_drive(lph_ctx *ctx, lua_State *L, bool (*over)(lph_ctx *ctx, void *arg), void *arg);
+/* The main chunk waits in that state until over(ctx, its task). True if its waiter is done. */
+bool lph_drive_waiting(lph_ctx *ctx, lua_State *L, lph_state state,
+                       bool (*over)(lph_ctx *ctx, void *arg));
+/* As lph_main_turn, but also inside the coroutines that the main chunk has resumed. */
+void lph_poll_turn(lph_ctx *ctx, lua_State *L);
 void lph_drop_foreign(ph_list *list);
 void lph_close_foreign(ph_list *list);
+
+/* user_wait.c: waits of FOREIGN tasks */
+/* The record for a wait of the coroutine `waits`, which L is or runs inside. Raises. */
+lph_task *lph_spare_task(lph_ctx *ctx, lua_State *L, lua_State *waits);
+/* As lph_wait, once t->k is set. `looped` is the state in which a thread of some loop waits. */
+int lph_user_wait(lua_State *L, lph_task *t, lph_state looped);
+
+/* dropped.c: warnings about coroutines of the user's */
+typedef struct lph_wait_place {
+  int line; /* 0: a tail call has left no line of the program */
+  char source[LUA_IDSIZE];
+} lph_wait_place;
+void lph_find_wait(const lph_task *t, lph_wait_place *out);
+/* The event loop drops the values on the top of the coroutine of t. */
+void lph_drop_values(const lph_task *t, int count, const lph_wait_place *place);
+void lph_warn_unfinished(lph_ctx *ctx, const lph_proc *lp); /* the process has returned */
+
+/* guard.c */
+/* Pushes a ticket for t that notices when the coroutine is collected; may raise. */
+void lph_push_guard(lua_State *L, lph_task *t);
 
 /* circle.c */
 /* The call of t was not answered in time. Does the one it has called wait for it, directly or
@@ -57,10 +90,8 @@ bool lph_circle_error(lua_State *L, const lph_task *t);
 void lph_circle_log(const lph_task *t); /* a call that has just begun and has no time limit */
 
 /* foreign.c: of FOREIGN tasks */
-void lph_ask_loops(lua_State *L, lph_task *t); /* is it a thread of some loop? May raise */
-/* Pushes what abandons t when its loop has dropped the coroutine; may raise. */
-void lph_push_guard(lua_State *L, lph_task *t);
-void lph_wake_loop(lph_task *t); /* its wait is over: its loop shall resume it */
+bool lph_ask_loops(lua_State *L, lph_task *t); /* is it a thread of some loop? May raise */
+void lph_wake_loop(lph_task *t);               /* its wait is over: its loop shall resume it */
 void lph_open_foreign(lph_ctx *ctx, lua_State *L);
 
 /* run.c */
@@ -153,6 +184,11 @@ int lph_when_seen(lua_State *L, lph_ctx *ctx, const lph_dest *to, lua_KFunction 
 /* NULL once a hub has taken messages out of the mailbox: receive begins again there. */
 ph_msg *lph_scanned(const lph_proc *lp, lph_task *t);
 bool lph_unseen(lph_proc *lp); /* a message that its receive has not looked at */
+/* May the scheduler resume t, the task of the process? A new message wakes one that receives. */
+static inline bool lph_is_runnable(lph_proc *lp, lph_task *t) {
+  if (t->state == LPH_RECEIVING && lph_unseen(lp)) lph_task_becomes(t, LPH_WOKEN);
+  return lph_may_resume(t, LPH_BY_SCHEDULER);
+}
 /* The process has its turn: if `listens`, a thread that receives looks at new messages. */
 void lph_tell_listeners(lph_proc *lp);
 /* m has left the mailbox, where it stood behind `before`, by other means than ph_take_by_id. */

@@ -150,7 +150,6 @@ static int receive_goes_on(lua_State *L, int status, lua_KContext k) {
 
 static int received(lph_ctx *ctx, lua_State *L, lph_task *t, ph_msg *m, bool pushed) {
   ph_wait_cancel(&t->w);
-  t->receiving = false;
   t->scan = NULL;
   t->msg = m; /* the task's until it is freed: pushing may raise */
   bool ok = pushed || lph_push_event(ctx, L, m, true);
@@ -171,7 +170,6 @@ static bool matches(lph_ctx *ctx, lua_State *L, lph_task *t, ph_msg *m) {
   if (status != LUA_OK) {
     t->asked = NULL;
     lph_wait_drop(t);
-    t->receiving = false;
     lua_error(L);
   }
   bool yes = lua_toboolean(L, -1);
@@ -259,15 +257,19 @@ static void pause_scan(lua_State *L, lph_task *t) {
   lua_callk(L, 0, 0, (lua_KContext)t, receive_goes_on);
 }
 
+static bool has_timed_out(const lph_task *t) {
+  return t->err != 0;
+}
+
 /* After its timeout a scan must end, even if senders add messages during each pause. */
 static bool may_pause(lua_State *L, const lph_task *t) {
-  if (!t->over || lua_gettop(L) < 3 || !t->proc->p) return true;
+  if (!has_timed_out(t) || lua_gettop(L) < 3 || !t->proc->p) return true;
   return (lua_Integer)t->proc->p->mailbox.count <= lua_tointeger(L, 3);
 }
 
 static bool main_received(lph_ctx *ctx, void *arg) {
   lph_task *t = arg;
-  return t->over || (ctx->main_proc.p && next_message(&ctx->main_proc, t));
+  return has_timed_out(t) || (ctx->main_proc.p && next_message(&ctx->main_proc, t));
 }
 
 static int receive(lua_State *L, lph_task *t) {
@@ -279,27 +281,25 @@ static int receive(lua_State *L, lph_task *t) {
       pause_scan(L, t);
       continue;
     }
-    if (t->over) break;
+    if (has_timed_out(t)) break;
     const lph_proc *lp = t->proc;
     if (lp->p && t == lp->task) lp->p->waiting_msg = lua_isnil(L, 1); /* for topic/deliver.c */
-    if (t->kind != LPH_T_MAIN) return lph_yield(L, t, receive_goes_on);
-    lph_drive(ctx, L, main_received, t);
+    if (t->kind != LPH_T_MAIN) return lph_wait_for_mail(L, t, receive_goes_on);
+    (void)lph_drive_waiting(ctx, L, LPH_RECEIVING, main_received);
     if (lp->p) lp->p->waiting_msg = false;
     if (ctx->main_ended) {
       lph_wait_drop(t);
-      t->receiving = false;
       lph_main_check(ctx, L);
     }
   }
-  t->receiving = false;
   t->scan = NULL;
-  return lph_error(L, t->err ? t->err : PH_ETIMEOUT, NULL);
+  return lph_error(L, t->err, NULL);
 }
 
 /* ---- receive in the thread of another library's loop --------------------------------------------
  *
  * The process itself waits in that loop meanwhile. So the thread looks at the mailbox with the
- * process's own task, and waits for new messages with one of its own: FOREIGN, `receiving`. The
+ * process's own task, and waits for new messages with one of its own: LOOPED_RECEIVING. The
  * `scan` of that is the last message that the thread has refused.
  *
  * New messages wake one thread. Having looked for itself, it asks the match functions of the others
@@ -307,14 +307,14 @@ static int receive(lua_State *L, lph_task *t) {
 
 void lph_tell_listeners(lph_proc *lp) {
   PH_EACH(lph_task, t, lp->foreign, list) {
-    if (!t->receiving || t->over || !next_message(lp, t)) continue;
+    if (t->state != LPH_LOOPED_RECEIVING || !next_message(lp, t)) continue;
     ph_wake(&t->w, 0, NULL);
     return;
   }
 }
 
 static void refused_taken(lph_task *t, const ph_msg *m, ph_msg *before) {
-  if (t->receiving && t->scan == m) t->scan = before;
+  if (t->scan == m) t->scan = before;
 }
 
 void lph_mail_taken(const lph_proc *lp, const ph_msg *m, ph_msg *before) {
@@ -356,7 +356,7 @@ static bool accepts(lua_State *L, lph_task *t, ph_msg *m) {
 static int wake_next(lua_State *L) {
   lph_proc *lp = lua_touserdata(L, 1);
   PH_EACH(lph_task, t, lp->foreign, list) {
-    if (!t->receiving || t->over) continue;
+    if (t->state != LPH_LOOPED_RECEIVING) continue;
     for (ph_msg *m; (m = next_message(lp, t));) {
       bool yes = accepts(L, t, m);
       if (yes) ph_wake(&t->w, 0, NULL);
@@ -389,8 +389,7 @@ static int mail_came(lua_State *L, int status, lua_KContext k) {
 /* The next wait of L, in a thread that a loop resumes; raises in other coroutines. */
 static lph_task *begin_listening(lua_State *L, lph_ctx *ctx) {
   lph_task *t = lph_wait_begin(L, ctx);
-  if (ctx->loops) lph_ask_loops(L, t);
-  if (!t->looped) {
+  if (!ctx->loops || !lph_ask_loops(L, t)) {
     lph_wait_drop(t);
     lph_cannot_wait(L);
   }
@@ -415,17 +414,16 @@ static int listen(lua_State *L, lph_ctx *ctx, bool last) {
     t->match = lph_slot_new(ctx, L);
   int rc = ph_wait(lph_waiter(t), due);
   if (rc < 0) return lph_error(L, rc, NULL);
-  t->receiving = true;
   t->scan = lph_scanned(lp, ctx->cur);
   t->taken = ctx->cur->taken;
   lp->listens = true;
-  return lph_wait(L, t, mail_came);
+  return lph_wait_for_mail(L, t, mail_came);
 }
 
 /* stack: match or nil, timeout */
 static int receive_in_thread(lua_State *L, lph_ctx *ctx, uint64_t ms) {
   const lph_task *t = ctx->cur;
-  if (!t->proc || !t->proc->p || t->kind == LPH_T_FOREIGN) lph_cannot_wait(L);
+  if (!t->proc || !t->proc->p || lph_is_extra(t)) lph_cannot_wait(L);
   lph_wait_drop(begin_listening(L, ctx));
   lua_settop(L, 1);
   lua_pushinteger(L, (lua_Integer)lph_due(ctx, ms));
@@ -447,22 +445,15 @@ static int process_receive(lua_State *L) {
   lua_settop(L, 2);
   lph_task *t = ctx->cur;
   if (t->L != lph_waits_as(L, ctx)) return receive_in_thread(L, ctx, ms);
-  if (!t->proc || t->kind == LPH_T_FOREIGN) lph_cannot_wait(L);
+  if (!t->proc || lph_is_extra(t)) lph_cannot_wait(L);
   if (ms == 0) lph_main_turn(ctx, L);
   t = lph_wait_begin(L, ctx);
-  t->receiving = true;
   t->scan = NULL;
   int n = scan_mailbox(L, ctx, t, true);
   if (n >= 0) return n;
-  if (n == NO_MESSAGE && ms == 0) {
-    t->receiving = false;
-    return lph_error(L, PH_ETIMEOUT, NULL);
-  }
+  if (n == NO_MESSAGE && ms == 0) return lph_error(L, PH_ETIMEOUT, NULL);
   int rc = ms == UINT64_MAX ? 0 : ph_wait(lph_waiter(t), lph_due(ctx, ms));
-  if (rc < 0) {
-    t->receiving = false;
-    return lph_error(L, rc, NULL);
-  }
+  if (rc < 0) return lph_error(L, rc, NULL);
   if (n == SLICE_OVER) pause_scan(L, t);
   return receive(L, t);
 }

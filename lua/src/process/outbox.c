@@ -127,7 +127,7 @@ static void start_process(lph_effect *e, bool committed) {
     kill_process(p->sys, p->pid);
     return;
   }
-  ((lph_proc *)p->data)->task->waits = false;
+  lph_task_becomes(((lph_proc *)p->data)->task, LPH_READY);
   ph_ready(p);
 }
 
@@ -135,8 +135,7 @@ int lph_hold_process(lph_ctx *ctx, lph_proc *spawned) {
   spawn *x = lph_hold(ctx, sizeof *x, 0, start_process);
   if (!x) return PH_ENOMEM;
   x->pid = spawned->p->pid;
-  spawned->task->waits = true;
-  spawned->task->over = spawned->task->receiving = false;
+  lph_task_becomes(spawned->task, LPH_HELD);
   return 0;
 }
 

@@ -14,7 +14,7 @@ static ph_run main_run(ph_sys *s, ph_proc *p) {
   (void)s;
   lph_proc *lp = p->data;
   if (lp->listens) lph_tell_listeners(lp);
-  if (lp->task->receiving) lph_main_woken(lph_proc_ctx(lp));
+  if (lp->task->state == LPH_RECEIVING) lph_main_woken(lph_proc_ctx(lp));
   return PH_RUN_WAIT;
 }
 
@@ -44,6 +44,8 @@ void lph_main_start(lph_ctx *ctx, lua_State *L) {
     t->kind = LPH_T_MAIN;
     t->proc = lp;
     ph_list_init(&t->list);
+    lph_task_becomes(t, LPH_READY);
+    lph_task_becomes(t, LPH_RUNNING);
   }
   t->scan = NULL;
   t->self = p->pid;
@@ -162,6 +164,7 @@ uint64_t lph_away(lph_ctx *ctx) {
 }
 
 void lph_drive_turn(lph_ctx *ctx) {
+  if (ctx->main_proc.foreign) ++*lph_slice_of(&ctx->main_proc);
   if (ctx->end_node) {
     ctx->end_node = false;
     ph_rt_node_end(ctx->rt);

@@ -92,13 +92,14 @@ static bool run_raises(const lph_ctx *ctx, const lph_proc *lp) {
   return lp == ctx->run_proc && !ctx->run_over && !ctx->main_ended && !ctx->leaves && !ctx->exits;
 }
 
-static ph_run plain_done(lph_proc *lp, int status, int n) {
+static ph_run plain_done(lph_proc *lp, lph_outcome o) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   lph_task *t = lp->task;
   bool received = run_raises(ctx, lp);
-  if (status != LUA_OK) return lph_end(lp, lph_dead_reason(t, status));
-  if (lp == ctx->run_proc) lph_run_over(lp, t->L, t->failed ? -1 : n, NULL);
+  if (o.why == LPH_DIES) return lph_end(lp, lph_dead_reason(t, o.status));
+  if (lp == ctx->run_proc) lph_run_over(lp, t->L, t->failed ? -1 : o.count, NULL);
   if (t->failed) return lph_end(lp, lph_error_reason(ctx, t->L, t->self, received));
+  lph_warn_unfinished(ctx, lp);
   return lph_end(lp, ph_bytes_ref(ph_reason_get(ctx->sys, PH_REASON_NORMAL)));
 }
 
@@ -113,17 +114,16 @@ static ph_run plain_run(ph_sys *s, ph_proc *p) {
   lp->held = false;
   if (lp->exit_reason) return end_exit(lp);
   if (lp->listens) lph_tell_listeners(lp);
-  if (t->waits && !t->over && !(t->receiving && lph_unseen(lp))) return PH_RUN_WAIT;
+  if (!lph_is_runnable(lp, t)) return PH_RUN_WAIT;
   p->waiting_msg = false;
   if (lph_another_computes(lp)) return PH_RUN_AGAIN;
-  int n, nargs = t->nargs;
-  t->nargs = 0;
-  int status = lph_resume(t, lph_resumer(lph_proc_ctx(lp)), nargs, &n);
+  lph_outcome o = lph_resume(t, lph_resumer(lph_proc_ctx(lp)));
+  if (o.why == LPH_WAITS) return PH_RUN_WAIT;
+  if (o.why == LPH_GIVES_WAY) return PH_RUN_AGAIN;
   if (lp->exit_reason) return end_exit(lp);
-  if (p->killed && (t->failed || status > LUA_YIELD)) return PH_RUN_WAIT; /* it could only raise */
-  if (status != LUA_YIELD) return plain_done(lp, status, n);
-  lua_pop(t->L, n); /* a bare coroutine.yield gives way, its values go nowhere */
-  return t->waits && !t->over ? PH_RUN_WAIT : PH_RUN_AGAIN;
+  /* A killed process ends when this returns. Where it could not yield, it could only raise. */
+  if (p->killed && (o.why != LPH_RETURNS || t->failed)) return PH_RUN_WAIT;
+  return plain_done(lp, o);
 }
 
 static void plain_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
@@ -273,26 +273,23 @@ static void start_end(lph_task *t, int status, int n, bool clean) {
 }
 
 /* true while it goes on later */
-static bool start_run(lph_task *t, lua_State *from, int nargs) {
-  int n, status = lph_resume(t, from, nargs, &n);
-  if (status == LUA_YIELD && !t->exit_reason && !t->abandoned) {
-    lua_pop(t->L, n);
-    if (t->waits || lph_pause(t) == 0) return true;
-  }
-  if (status == LUA_YIELD || (status == LUA_OK && t->exit_reason)) {
+static bool start_run(lph_task *t) {
+  lph_outcome o = lph_resume(t, lph_resumer(t->ctx));
+  if (o.why == LPH_WAITS || (o.why == LPH_GIVES_WAY && lph_put_off(t) == 0)) return true;
+  if (o.why == LPH_DIES) {
+    ph_bytes_unref(t->ctx->env, t->exit_reason);
+    t->exit_reason = lph_dead_reason(t, o.status);
+    lph_close(t);
+    start_end(t, LPH_FAILED, 0, false);
+  } else if (o.why != LPH_RETURNS || t->exit_reason) {
     ph_bytes *reason = t->exit_reason; /* unset while <close> variables run */
     t->exit_reason = NULL;
     lph_close(t);
     ph_bytes_unref(t->ctx->env, t->exit_reason);
     t->exit_reason = reason;
     start_end(t, reason ? LPH_FAILED : LPH_ABANDONED, 0, true);
-  } else if (status != LUA_OK) {
-    ph_bytes_unref(t->ctx->env, t->exit_reason);
-    t->exit_reason = lph_dead_reason(t, status);
-    lph_close(t);
-    start_end(t, LPH_FAILED, 0, false);
   } else {
-    start_end(t, t->failed ? LPH_FAILED : LPH_DONE, t->failed ? 1 : n - 1, true);
+    start_end(t, t->failed ? LPH_FAILED : LPH_DONE, t->failed ? 1 : o.count - 1, true);
   }
   return false;
 }
@@ -316,86 +313,24 @@ int lph_start(lph_ctx *ctx, ph_pid in_name_of, lua_CFunction prepare, void *arg,
   lua_pushlightuserdata(t->L, t);
   lua_pushcfunction(t->L, prepare);
   lua_pushlightuserdata(t->L, arg);
+  t->nargs = 4;
   if (task) *task = t;
-  bool waits = start_run(t, lph_resumer(ctx), 4);
+  bool waits = start_run(t);
   if (task && !waits) *task = NULL;
   return 0;
 }
 
 void lph_start_abandon(lph_task *t) {
-  if (!t->waits) { /* it runs: done comes when it returns, or waits */
-    t->abandoned = true;
-    return;
-  }
+  if (t->state == LPH_RUNNING) lph_task_becomes(t, LPH_CANCELLED); /* until it returns, or yields */
+  bool is_ending = t->state == LPH_CANCELLED || t->state == LPH_CLOSING || t->state == LPH_FINISHED;
+  if (is_ending) return;
   lph_close(t);
   start_end(t, LPH_ABANDONED, 0, true);
 }
 
-/* ---- Waits that are over, outside processes
- * ------------------------------------------------------
- */
-
-/* Nobody but the loop has resumed it, so nobody can catch the error: it ends the process. The main
- * chunk and a hub go on. */
-static void foreign_died(lph_task *t, int status) {
-  lph_proc *lp = t->proc;
-  ph_pid self = t->self;
-  bool ends = lp && lp != &t->ctx->main_proc;
-  if (!ends) t->self = 0; /* the log names no process */
-  ph_bytes *reason = lph_dead_reason(t, status);
-  t->self = self;
-  lph_close(t);
-  if (ends && !lp->exit_reason)
-    lp->exit_reason = reason;
-  else
-    ph_bytes_unref(t->ctx->env, reason);
-}
-
-lph_task *lph_task_more(lph_ctx *ctx, lph_proc *lp, ph_pid self) {
-  if (lp && !lph_foreign(ctx, lp)) return NULL;
-  lph_task *t = lph_task_get(ctx, LPH_T_FOREIGN);
-  if (!t) return NULL;
-  t->proc = lp;
-  t->self = self;
-  t->pooled = true;
-  ph_list_push(lp ? lp->foreign : &ctx->orphans, &t->list);
-  return t;
-}
-
-static void foreign_go_on(lph_task *t) {
-  lph_ctx *ctx = t->ctx;
-  lph_proc *lp = t->proc;
-  int n, nargs = t->nargs, status = nargs ? LUA_YIELD : lua_status(t->L);
-  if (t->looped) {
-    lph_wake_loop(t);
-    return;
-  }
-  if (t->abandoned) {
-    lph_task_put(t, false);
-    return;
-  }
-  if (lp && lp->p && (lp->exit_reason || lp->p->killed)) return; /* closed when that ends */
-  if (t->pooled && !t->frozen && lp && lp->computes && lph_put_off(t) == 0) return;
-  if (status == LUA_YIELD) { /* else the user has closed it meanwhile */
-    t->nargs = 0;
-    status = lph_resume(t, lph_resumer(ctx), nargs, &n);
-    if (status > LUA_YIELD)
-      foreign_died(t, status);
-    else
-      lua_pop(t->L, n);
-    bool gives_way = t->frozen || (t->pooled && status == LUA_YIELD && !t->waits);
-    if (gives_way && lph_pause(t) < 0)
-      ph_logf(ctx->env, PH_LOG_ERROR, "out of memory: a coroutine does not go on");
-  }
-  bool ends = lp && lp->p && (lp->exit_reason || lp->p->killed);
-  if (ends) ph_ready(lp->p);
-  if (status == LUA_YIELD && (t->waits || ends)) return;
-  lph_task_put(t, t->pooled && status == LUA_OK);
-}
-
 void lph_go_on(lph_task *t) {
   if (t->kind == LPH_T_START)
-    (void)start_run(t, lph_resumer(t->ctx), 0);
+    (void)start_run(t);
   else
-    foreign_go_on(t);
+    lph_extra_go_on(t);
 }

@@ -618,10 +618,10 @@ static void tell_starter(lph_task *t, ph_bytes *failure) {
 }
 
 /* The reason for which init refused or died, once; owned. */
-static ph_bytes *init_failure(lph_proc *lp, int status) {
+static ph_bytes *init_failure(lph_proc *lp, lph_outcome o) {
   if (lp->p->killed) return ph_bytes_ref(lp->p->killed);
-  ph_bytes *reason = status > LUA_YIELD ? lph_dead_reason(lp->task, status) : lp->exit_reason;
-  if (status <= LUA_YIELD) lp->exit_reason = NULL;
+  ph_bytes *reason = o.why == LPH_DIES ? lph_dead_reason(lp->task, o.status) : lp->exit_reason;
+  if (o.why != LPH_DIES) lp->exit_reason = NULL;
   if (!reason) {
     reason = lp->task->stop;
     lp->task->stop = NULL;
@@ -630,21 +630,18 @@ static ph_bytes *init_failure(lph_proc *lp, int status) {
 }
 
 /* init has given way or returned: 1, 0, -1 as lph_server_init */
-static int after_init(lph_proc *lp, int status, int n, ph_bytes **reason) {
+static int after_init(lph_proc *lp, lph_outcome o, ph_bytes **reason) {
   lph_task *t = lp->task;
   bool ends = lp->exit_reason || lp->p->killed;
-  if (status == LUA_YIELD && !ends) {
-    lua_pop(t->L, n);
-    if (!t->waits) ph_ready(lp->p);
-    return 0;
-  }
-  if (status == LUA_OK && lp->phase == LPH_G_RUN && !ends) {
+  if (o.why == LPH_GIVES_WAY) ph_ready(lp->p);
+  if (o.why == LPH_GIVES_WAY || o.why == LPH_WAITS) return 0;
+  if (o.why == LPH_RETURNS && lp->phase == LPH_G_RUN && !ends) {
     lp->linked = false;
     tell_starter(t, NULL);
     release_task(lp);
     return 1;
   }
-  *reason = init_failure(lp, status);
+  *reason = init_failure(lp, o);
   return -1;
 }
 
@@ -655,12 +652,10 @@ int lph_server_init(lph_proc *lp, lua_State *L, ph_bytes **reason) {
     ph_ready(lp->p);
     return 0;
   }
-  int n, nargs = t->nargs;
-  t->nargs = 0;
   t->hold = !lph_can_wait(L, ctx);
-  int status = lph_resume(t, L, nargs, &n);
+  lph_outcome o = lph_resume(t, L);
   t->hold = false;
-  int rc = after_init(lp, status, n, reason);
+  int rc = after_init(lp, o, reason);
   if (rc < 0) ph_exit(lp->p, *reason);
   return rc;
 }
@@ -668,7 +663,7 @@ int lph_server_init(lph_proc *lp, lua_State *L, ph_bytes **reason) {
 /* ---- The behaviour
  * ------------------------------------------------------------------------------------------ */
 
-static ph_run resume(lph_proc *lp, int nargs);
+static ph_run resume(lph_proc *lp);
 
 /* a fresh body on the server's coroutine: module and state go onto its stack */
 static bool begin(lph_proc *lp, lua_CFunction body) {
@@ -679,7 +674,10 @@ static bool begin(lph_proc *lp, lua_CFunction body) {
     t->proc = lp;
     t->self = lp->p->pid;
     lp->task = t;
+  } else {
+    lph_task_becomes(lp->task, LPH_READY);
   }
+  lp->task->nargs = 4;
   lua_State *L = lp->task->L;
   lua_pushcfunction(L, body);
   lua_pushcfunction(L, lph_msgh);
@@ -693,7 +691,7 @@ static bool begin(lph_proc *lp, lua_CFunction body) {
 static ph_run terminate_with(lph_proc *lp, ph_bytes *reason) {
   if (!begin(lp, terminate_body)) return lph_end(lp, reason);
   lp->task->stop = reason;
-  return resume(lp, 4);
+  return resume(lp);
 }
 
 /* A callback has called process.exit, or died outside its pcall: terminate runs on a coroutine that
@@ -727,24 +725,22 @@ static ph_run fail_callback(lph_proc *lp, ph_bytes *reason) {
   lph_close(lp->task);
   if (!begin(lp, interrupted_body)) return lph_end(lp, reason);
   lp->task->stop = reason;
-  return resume(lp, 4);
+  return resume(lp);
 }
 
-static ph_run after(lph_proc *lp, int status, int n) {
+static ph_run after(lph_proc *lp, lph_outcome o) {
   lph_task *t = lp->task;
   ph_bytes *reason = lp->exit_reason;
-  if (status == LUA_YIELD && !reason) {
-    lua_pop(t->L, n);
-    return t->waits && !t->over ? PH_RUN_WAIT : PH_RUN_AGAIN;
-  }
-  if (status > LUA_YIELD) {
+  if (o.why == LPH_WAITS) return PH_RUN_WAIT;
+  if (o.why == LPH_GIVES_WAY) return PH_RUN_AGAIN;
+  if (o.why == LPH_EXITS && !reason) return PH_RUN_WAIT; /* it was killed, and ends now */
+  if (o.why == LPH_DIES) {
     ph_bytes_unref(lph_proc_ctx(lp)->env, reason);
-    reason = lp->exit_reason = lph_dead_reason(t, status);
+    reason = lp->exit_reason = lph_dead_reason(t, o.status);
   }
-  if (reason && status == LUA_YIELD && lp->p->interrupted && lp->intercepted)
-    return fail_callback(lp, reason);
+  if (o.why == LPH_EXITS && lp->p->interrupted && lp->intercepted) return fail_callback(lp, reason);
   if (reason) {
-    if (lp->phase == LPH_G_RUN) return terminate_anew(lp, reason, status > LUA_YIELD);
+    if (lp->phase == LPH_G_RUN) return terminate_anew(lp, reason, o.why == LPH_DIES);
     lp->exit_reason = NULL;
     return lph_end(lp, reason);
   }
@@ -752,19 +748,18 @@ static ph_run after(lph_proc *lp, int status, int n) {
   return ph_unread(lp->p, NULL) ? PH_RUN_AGAIN : PH_RUN_WAIT;
 }
 
-static ph_run resume(lph_proc *lp, int nargs) {
+static ph_run resume(lph_proc *lp) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   lph_task *t = lp->task;
-  int n;
   lp->p->waiting_msg = false;
   t->until = ctx->sys->began + TURN_US * 1000;
   bool init = lp->phase == LPH_G_INIT;
-  int status = lph_resume(t, lph_resumer(ctx), nargs, &n);
-  if (!init) return after(lp, status, n);
+  lph_outcome o = lph_resume(t, lph_resumer(ctx));
+  if (!init) return after(lp, o);
   ph_bytes *reason;
-  int rc = after_init(lp, status, n, &reason);
+  int rc = after_init(lp, o, &reason);
   if (rc < 0) return lph_end(lp, reason);
-  if (rc == 0) return lp->task->waits ? PH_RUN_WAIT : PH_RUN_AGAIN;
+  if (rc == 0) return o.why == LPH_WAITS ? PH_RUN_WAIT : PH_RUN_AGAIN;
   return ph_unread(lp->p, NULL) ? PH_RUN_AGAIN : PH_RUN_WAIT;
 }
 
@@ -780,18 +775,14 @@ static ph_run server_run(ph_sys *s, ph_proc *p) {
   }
   if (lp->listens) lph_tell_listeners(lp);
   if (t) {
-    if (t->waits && !t->over && !(t->receiving && lph_unseen(lp)) && !lp->exit_reason)
-      return PH_RUN_WAIT;
-    if (lp->exit_reason) return after(lp, LUA_YIELD, 0);
-    if (lph_another_computes(lp)) return PH_RUN_AGAIN;
-    int nargs = t->nargs;
-    t->nargs = 0;
-    return resume(lp, nargs);
+    if (lp->exit_reason) return after(lp, (lph_outcome){.why = LPH_EXITS});
+    if (!lph_is_runnable(lp, t)) return PH_RUN_WAIT;
+    return lph_another_computes(lp) ? PH_RUN_AGAIN : resume(lp);
   }
   if (!ph_unread(p, NULL)) return PH_RUN_WAIT;
   if (lph_another_computes(lp)) return PH_RUN_AGAIN;
   /* without memory for a coroutine the messages wait */
-  return begin(lp, serve_body) ? resume(lp, 4) : PH_RUN_AGAIN;
+  return begin(lp, serve_body) ? resume(lp) : PH_RUN_AGAIN;
 }
 
 static void server_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {

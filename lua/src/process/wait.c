@@ -2,7 +2,7 @@
  *
  * In the coroutine that a task runs: it yields to the scheduler. In the main chunk: it drives the
  * loop until the wait is over. In any other coroutine: it yields phub.future.waiting to whoever
- * resumed it, and the loop resumes it when the wait is over.
+ * resumed it (user_wait.c).
  *
  * A thread of another library's loop lets that pause and resume it (foreign.c).
  *
@@ -52,7 +52,7 @@ static bool main_may_wait(lua_State *L) {
 lua_State *lph_waits_as(lua_State *L, const lph_ctx *ctx) {
   if (L == ctx->cur->L) return L;
   const lph_level *v = ctx->level;
-  for (; v && v->L == L && v->from && lph_waits_along(v->from); v = v->up) L = v->from;
+  for (; v && v->L == L && v->from && lph_waits_along(v->from, v->manner); v = v->up) L = v->from;
   return L;
 }
 
@@ -63,27 +63,55 @@ static bool can_yield(lua_State *L, const lph_ctx *ctx, const lua_State *last) {
   return L == ctx->main || lua_isyieldable(L);
 }
 
-bool lph_can_wait(lua_State *L, lph_ctx *ctx) {
+/* The coroutine that would wait for L; NULL: nobody can wait here. */
+static inline lua_State *find_waiter(lua_State *L, lph_ctx *ctx) {
   const lph_task *t = ctx->cur;
-  if (t->proc && t->proc->answers) return false;
-  if (L == t->L && t->kind != LPH_T_MAIN) return lua_isyieldable(L); /* as almost always */
-  if (L == ctx->service) return false;
+  if (t->proc && t->proc->answers) return NULL;
+  if (L == t->L && t->kind != LPH_T_MAIN) return lua_isyieldable(L) ? L : NULL; /* almost always */
+  if (L == ctx->service) return NULL;
   lua_State *last = lph_waits_as(L, ctx);
-  if (!can_yield(L, ctx, last)) return false;
-  if (last != ctx->main) return last != ctx->service;
-  return !ctx->driving && ctx->cur == &ctx->main_task && main_may_wait(last);
+  if (!can_yield(L, ctx, last) || last == ctx->service) return NULL;
+  if (last != ctx->main) return last;
+  return !ctx->driving && ctx->cur == &ctx->main_task && main_may_wait(last) ? last : NULL;
+}
+
+bool lph_can_wait(lua_State *L, lph_ctx *ctx) {
+  return find_waiter(L, ctx) != NULL;
 }
 
 /* ---- Beginning
  * ------------------------------------------------------------------------------------
  */
 
+/* The state after a wait. The timeout of a receive may also end while its task scans the mailbox,
+ * and a waiter that an error has left behind may end at any time: both leave the state alone. */
+static bool wake(lph_task *t) {
+  switch (t->state) {
+  case LPH_WAITING:
+  case LPH_RECEIVING:
+    lph_task_becomes(t, LPH_WOKEN);
+    return true;
+  case LPH_PLAIN_WAITING:
+    lph_task_becomes(t, LPH_PLAIN_WOKEN);
+    return true;
+  case LPH_STEPPED_WAITING:
+    lph_task_becomes(t, LPH_STEPPED_WOKEN);
+    return true;
+  case LPH_LOOPED_WAITING:
+  case LPH_LOOPED_RECEIVING:
+    lph_task_becomes(t, LPH_LOOPED_WOKEN);
+    return true;
+  default:
+    return false;
+  }
+}
+
 static void on_done(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   lph_task *t = (lph_task *)w;
   t->err = err;
   t->msg = msg;
   t->reason = ph_bytes_ref(reason);
-  t->over = true;
+  if (!wake(t)) return;
   if (t->kind == LPH_T_PROC)
     ph_ready(t->proc->p);
   else if (t->kind == LPH_T_MAIN)
@@ -92,50 +120,14 @@ static void on_done(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
     lph_go_on(t);
 }
 
-/* Is its coroutine between the beginning of a wait and the yield? Then L runs in a finalizer that
- * has come in between. */
-static bool begins(const lph_ctx *ctx, const lph_task *t, const lua_State *L) {
-  const lph_level *v = t->L == L ? NULL : ctx->level;
-  while (v && v->L != t->L) v = v->up;
-  return v != NULL;
-}
-
-/* The next coroutine of the user's that waits gets such a record. It is made before the wait begins
- * and becomes a part of it only when it yields: so raising in between leaks nothing. */
-static lph_task *spare(lph_ctx *ctx, lua_State *L, lua_State *waits) {
-  lph_task *t = ctx->spare;
-  while (t && begins(ctx, t, waits)) t = t->next;
-  if (!t) {
-    lua_pushboolean(L, 0);
-    uint32_t slot = lph_slot_new(ctx, L);
-    t = ph_zalloc(ctx->env, sizeof *t);
-    if (!t) {
-      lph_slot_drop(ctx, slot);
-      luaL_error(L, "not enough memory");
-    }
-    t->ctx = ctx;
-    t->slot = slot;
-    t->kind = LPH_T_FOREIGN;
-    ph_list_init(&t->list);
-    t->next = ctx->spare;
-    ctx->spare = t;
-  }
-  t->L = waits;
-  t->looped = false;
-  t->self = ctx->cur->self;
-  t->proc = ctx->cur->proc;
-  if (t->proc && !lph_foreign(ctx, t->proc)) luaL_error(L, "not enough memory");
-  return t;
-}
-
 lph_task *lph_wait_begin(lua_State *L, lph_ctx *ctx) {
   luaL_checkstack(L, 10, NULL);
-  if (!lph_can_wait(L, ctx)) lph_cannot_wait(L);
-  lua_State *waits = lph_waits_as(L, ctx);
+  lua_State *waits = find_waiter(L, ctx);
+  if (!waits) lph_cannot_wait(L);
   if (waits == ctx->main) lph_main_check(ctx, L);
-  lph_task *t = ctx->cur->L == waits ? ctx->cur : spare(ctx, L, waits);
+  lph_task *t = ctx->cur->L == waits ? ctx->cur : lph_spare_task(ctx, L, waits);
   lph_wait_drop(t); /* what an error may have left */
-  t->over = t->receiving = t->call.active = false;
+  t->call.active = false;
   t->user = NULL;
   t->err = 0;
   ph_waiter_init(ctx->sys, &t->w, on_done);
@@ -143,7 +135,7 @@ lph_task *lph_wait_begin(lua_State *L, lph_ctx *ctx) {
 }
 
 bool lph_waits_itself(const lph_task *t) {
-  return t == t->ctx->cur && t->kind != LPH_T_FOREIGN;
+  return t == t->ctx->cur && !lph_is_extra(t);
 }
 
 int lph_calling_self(lua_State *L) {
@@ -165,123 +157,71 @@ void lph_wait_drop(lph_task *t) {
   lph_task_clear(t);
 }
 
-int lph_pause(lph_task *t) {
-  lph_task_clear(t);
-  t->over = t->receiving = false;
-  ph_waiter_init(t->ctx->sys, &t->w, on_done);
-  t->waits = true;
-  if (t->kind == LPH_T_START && t->frozen) {
-    ph_wait_turn(&t->w);
-    return 0;
-  }
-  int rc = ph_wait(&t->w, 0);
-  t->waits = rc == 0;
-  return rc;
-}
-
 static void on_turn(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   (void)err, (void)msg, (void)reason;
   lph_go_on((lph_task *)w);
 }
 
 int lph_put_off(lph_task *t) {
+  ph_wait_cancel(&t->w);
   ph_waiter_init(t->ctx->sys, &t->w, on_turn);
-  return ph_wait(&t->w, 0);
+  if (t->kind != LPH_T_START || t->state != LPH_PREEMPTED) return ph_wait(&t->w, 0);
+  ph_wait_turn(&t->w);
+  return 0;
 }
 
 /* ---- Yielding and going on
  * ------------------------------------------------------------------------
  */
 
-/* Yields for the coroutine of t, up to whoever has resumed that. */
-static int yield_for(lua_State *L, lph_task *t, lua_KFunction k) {
-  if (L == t->L) return lua_yieldk(L, 0, (lua_KContext)t, k);
-  t->ctx->passes = t;
-  return lua_yieldk(L, 0, (lua_KContext)t, k);
+bool lph_runs_inside(const lph_ctx *ctx, const lua_State *L, const lua_State *co) {
+  for (const lph_level *v = ctx->level; L != co; L = v->from, v = v->up)
+    if (!v || v->L != L || !v->from) return false;
+  return true;
 }
 
-int lph_yield(lua_State *L, lph_task *t, lua_KFunction k) {
-  t->waits = true;
-  return yield_for(L, t, k);
+int lph_yield_inside(lua_State *L, lph_task *t, lua_KContext ctx, lua_KFunction k) {
+  PH_ASSERT(L != t->L && lph_runs_inside(t->ctx, L, t->L));
+  lph_level *v = t->ctx->level;
+  for (v->waits = t; v->from != t->L; v->waits = t) v = v->up;
+  return lua_yieldk(L, 0, ctx, k);
+}
+
+int lph_refuse_resume(lua_State *L) {
+  return luaL_error(L, "cannot resume non-suspended coroutine");
 }
 
 static int go_on(lua_State *L, int status, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   (void)status;
-  if (!t->over) return yield_for(L, t, go_on); /* a spurious turn */
+  if (t != t->ctx->cur) return lua_yieldk(L, 0, k, go_on); /* Lua's own resume was called */
   int n = t->k(L, LUA_OK, k);
   lph_task_clear(t);
   return n;
 }
 
-/* Its coroutine goes on by itself now, and may wait again before t->k returns. So t is freed when
- * the next one comes here. */
-static void retire(lph_ctx *ctx, lph_task *t) {
-  lph_task *last = ctx->last;
-  ctx->last = t;
-  t->looped = false;
-  ph_list_remove(&t->list);
-  *t->guard = NULL;
-  t->guard = NULL;
-  if (last) lph_task_put(last, false);
+/* The task may be gone, so k is compared before it is used. */
+static int go_on_inside(lua_State *L, int status, lua_KContext k) {
+  const lph_ctx *ctx = lph_of(L);
+  bool is_by_task = !ctx->closing && ctx->cur == (lph_task *)k && ctx->cur->state == LPH_RUNNING &&
+                    lph_runs_inside(ctx, L, ctx->cur->L);
+  return is_by_task ? go_on(L, status, k) : lph_refuse_resume(L);
 }
 
-static int foreign_go_on(lua_State *L, int status, lua_KContext k);
-
-static int tell_waiting(lua_State *L, lph_task *t) {
-  if (L == t->L) return lph_yield_waiting(L, t, (lua_KContext)t, foreign_go_on);
-  return yield_for(L, t, foreign_go_on);
-}
-
-static int foreign_go_on(lua_State *L, int status, lua_KContext k) {
-  lph_task *t = (lph_task *)k;
-  (void)status;
-  lua_settop(L, t->top); /* without what it was resumed with */
-  if (!t->over) return tell_waiting(L, t);
-  if (t->looped) {
-    lua_pop(L, 1); /* the guard */
-    retire(t->ctx, t);
-  }
-  int n = t->k(L, LUA_OK, k);
-  lph_task_clear(t);
-  return n;
-}
-
-static bool take_spare(lph_ctx *ctx, lph_task *t) {
-  lph_task **at = &ctx->spare;
-  while (*at && *at != t) at = &(*at)->next;
-  if (!*at) return false;
-  *at = t->next;
-  return true;
-}
-
-static int yield_waiting(lua_State *L, lph_task *t) {
-  lph_ctx *ctx = t->ctx;
-  if (ctx->loops) lph_ask_loops(L, t);
-  if (t->looped) lph_push_guard(L, t);
-  if (take_spare(ctx, t)) {
-    if (!t->looped) {
-      lua_pushthread(t->L);
-      lph_slot_set(ctx, t->L, t->slot);
-    }
-    ph_list_push(t->proc ? t->proc->foreign : &ctx->orphans, &t->list);
-  }
-  t->waits = true;
-  t->top = lua_gettop(L);
-  return tell_waiting(L, t);
+static inline int yield_to_scheduler(lua_State *L, lph_task *t, lph_state state) {
+  if (t->state != LPH_CANCELLED) lph_task_becomes(t, state);
+  if (L == t->L) return lua_yieldk(L, 0, (lua_KContext)t, go_on);
+  return lph_yield_inside(L, t, (lua_KContext)t, go_on_inside);
 }
 
 static bool main_over(lph_ctx *ctx, void *arg) {
   (void)ctx;
-  return ((lph_task *)arg)->over;
+  return ((lph_task *)arg)->state == LPH_WOKEN;
 }
 
 static int wait_in_main(lua_State *L, lph_task *t) {
   lph_ctx *ctx = t->ctx;
-  t->waits = true;
-  lph_drive(ctx, L, main_over, t);
-  t->waits = false;
-  if (!t->over) { /* the main chunk's process was ended */
+  if (!lph_drive_waiting(ctx, L, LPH_WAITING, main_over)) { /* the main chunk's process was ended */
     lph_wait_drop(t);
     lph_main_check(ctx, L);
   }
@@ -293,8 +233,14 @@ static int wait_in_main(lua_State *L, lph_task *t) {
 int lph_wait(lua_State *L, lph_task *t, lua_KFunction k) {
   t->k = k;
   if (t->kind == LPH_T_MAIN) return wait_in_main(L, t);
-  if (t->kind == LPH_T_FOREIGN) return yield_waiting(L, t);
-  return lph_yield(L, t, go_on);
+  if (t->kind == LPH_T_FOREIGN) return lph_user_wait(L, t, LPH_LOOPED_WAITING);
+  return yield_to_scheduler(L, t, LPH_WAITING);
+}
+
+int lph_wait_for_mail(lua_State *L, lph_task *t, lua_KFunction k) {
+  t->k = k;
+  if (t->kind == LPH_T_FOREIGN) return lph_user_wait(L, t, LPH_LOOPED_RECEIVING);
+  return yield_to_scheduler(L, t, LPH_RECEIVING);
 }
 
 int lph_wait_result(lph_task *t, ph_msg **m, ph_bytes **reason) {
@@ -381,7 +327,8 @@ void lph_close_foreign(ph_list *list) {
  * -----------------------------------------------------------------------------
  */
 
-void lph_drive(lph_ctx *ctx, lua_State *L, bool (*over)(lph_ctx *ctx, void *arg), void *arg) {
+static void drive_until(lph_ctx *ctx, lua_State *L, bool (*over)(lph_ctx *ctx, void *arg),
+                        void *arg) {
   ctx->driving = L;
   ctx->driven = true;
   while (!lph_drive_ends(ctx) && (ctx->leaver || (!over(ctx, arg) && !ctx->main_ended))) {
@@ -389,6 +336,9 @@ void lph_drive(lph_ctx *ctx, lua_State *L, bool (*over)(lph_ctx *ctx, void *arg)
     ph_rt_step(ctx->rt, owes ? lph_due(ctx, LPH_OWED_MS) : PH_NEVER);
     lph_drive_turn(ctx);
   }
+}
+
+static void end_drive(lph_ctx *ctx, lua_State *L) {
   if (ctx->outer) (void)lph_away(ctx);
   ctx->driving = NULL;
   lph_signals_rest(ctx);
@@ -396,18 +346,50 @@ void lph_drive(lph_ctx *ctx, lua_State *L, bool (*over)(lph_ctx *ctx, void *arg)
   lph_end_later(ctx);
 }
 
-void lph_main_turn(lph_ctx *ctx, lua_State *L) {
-  if (L != ctx->main || ctx->driving || ctx->cur != &ctx->main_task) return;
-  if (lph_undisturbed(ctx, L)) return;
-  if (ph_now(ctx->env) - ctx->looked < PH_MS(1) || !main_may_wait(L)) return;
+void lph_drive(lph_ctx *ctx, lua_State *L, bool (*over)(lph_ctx *ctx, void *arg), void *arg) {
+  drive_until(ctx, L, over, arg);
+  end_drive(ctx, L);
+}
+
+/* The task runs again before the program may exit, since <close> variables may wait then. */
+bool lph_drive_waiting(lph_ctx *ctx, lua_State *L, lph_state state,
+                       bool (*over)(lph_ctx *ctx, void *arg)) {
+  lph_task *t = &ctx->main_task;
+  lph_task_becomes(t, state);
+  drive_until(ctx, L, over, t);
+  bool is_done = t->state == LPH_WOKEN;
+  if (!is_done) lph_task_becomes(t, LPH_WOKEN);
+  lph_task_becomes(t, LPH_RUNNING);
+  end_drive(ctx, L);
+  return is_done;
+}
+
+/* Could every coroutine from L up to the main chunk wait, and does the program let others run? */
+static bool may_turn(lph_ctx *ctx, lua_State *L) {
+  for (const lph_level *v = ctx->level; L != ctx->main; L = v->from, v = v->up) {
+    bool has_caller = v && v->L == L && v->from;
+    if (!has_caller || !lua_isyieldable(L) || lph_undisturbed(ctx, L)) return false;
+  }
+  return !lph_undisturbed(ctx, L) && main_may_wait(L);
+}
+
+void lph_poll_turn(lph_ctx *ctx, lua_State *L) {
+  if (ctx->driving || ctx->cur != &ctx->main_task) return;
+  if (ph_now(ctx->env) - ctx->looked < PH_MS(1) || !may_turn(ctx, L)) return;
   ctx->driving = L;
+  ctx->polls = true;
   (void)lph_futures_settle(ctx);
   ph_rt_step(ctx->rt, 0);
+  ctx->polls = false;
   lph_drive_turn(ctx);
   if (ctx->outer) (void)lph_away(ctx);
   ctx->driving = NULL;
   ctx->looked = ph_now(ctx->env);
   if (lph_drive_ends(ctx)) lph_os_exit(ctx, L, ctx->exit_code);
+}
+
+void lph_main_turn(lph_ctx *ctx, lua_State *L) {
+  if (L == ctx->main) lph_poll_turn(ctx, L);
 }
 
 void lph_main_woken(lph_ctx *ctx) {
@@ -422,7 +404,7 @@ static int parked(lua_State *L, int status, lua_KContext k) {
   (void)status;
   lph_task *t = (lph_task *)k;
   lua_pushboolean(L, t->err == 0);
-  lph_push_pid(L, t->w.obj.ref);
+  lph_push_pid(L, (ph_ref)(uintptr_t)t->user);
   return 2;
 }
 
@@ -441,6 +423,7 @@ static int core_park(lua_State *L) {
     lph_wait_drop(t);
     return lph_raise(L, rc, NULL);
   }
+  t->user = (void *)(uintptr_t)t->w.obj.ref; /* lph_put_off changes the waiter */
   lph_push_pid(L, t->w.obj.ref);
   lua_rawseti(L, 1, (lua_Integer)lua_rawlen(L, 1));
   return lph_wait(L, t, parked);
@@ -475,7 +458,7 @@ static int core_gives_way(lua_State *L) {
 
 /* turn(): for the main chunk, whose polling would else wait for ever */
 static int core_turn(lua_State *L) {
-  lph_main_turn(lph_get(L), L);
+  lph_poll_turn(lph_get(L), L);
   return 0;
 }
 
@@ -485,5 +468,6 @@ static const luaL_Reg functions[] = {
     {NULL, NULL}};
 
 void lph_open_wait(lph_ctx *ctx, lua_State *L) {
+  ctx->poll_turn = lph_poll_turn;
   lph_setfuncs(ctx, L, functions);
 }

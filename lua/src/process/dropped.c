@@ -1,0 +1,78 @@
+/* Warnings about coroutines of the user's whose values or work nobody gets, once for each place. */
+#include <string.h>
+
+#include "process/lsched.h"
+
+static const char warned_key = 0; /* the set of the texts that were logged */
+
+void lph_find_wait(const lph_task *t, lph_wait_place *out) {
+  const lph_ctx *ctx = t->ctx;
+  lua_Debug ar;
+  out->line = 0;
+  for (int level = 1; lua_getstack(t->L, level, &ar); level++) { /* level 0 is a C function */
+    lua_getinfo(t->L, "S", &ar);
+    bool is_own =
+        ctx->own_len && ar.srclen >= ctx->own_len && memcmp(ar.source, ctx->own, ctx->own_len) == 0;
+    if (is_own || ar.what[0] == 'C') continue;
+    lua_getinfo(t->L, "l", &ar);
+    out->line = ar.currentline;
+    memcpy(out->source, ar.short_src, sizeof out->source);
+    return;
+  }
+}
+
+typedef struct warning {
+  const lph_wait_place *place;
+  const char *what;
+} warning;
+
+static void push_warned(lua_State *L) {
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &warned_key) == LUA_TTABLE) return;
+  lua_pop(L, 1);
+  lua_newtable(L);
+  lua_pushvalue(L, -1);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &warned_key);
+}
+
+static const char *push_text(lua_State *L, const warning *w) {
+  const lph_wait_place *at = w->place;
+  if (at->line == 0)
+    return lua_pushfstring(L, "a coroutine that waited in a tail call (`return f:await()`) %s",
+                           w->what);
+  return lua_pushfstring(L, "the coroutine that waited at %s:%d %s", at->source, at->line, w->what);
+}
+
+/* stack: warning */
+static int warn_once(lua_State *L) {
+  push_warned(L);
+  const char *text = push_text(L, lua_touserdata(L, 1));
+  if (lua_getfield(L, 2, text) != LUA_TNIL) return 0;
+  lua_pushboolean(L, 1);
+  lua_setfield(L, 2, text);
+  ph_logf(lph_of(L)->env, PH_LOG_WARN,
+          "%s. Wait for it with process.wrap or phub.coroutine, or poll it with phub.future.resume",
+          text);
+  return 0;
+}
+
+void lph_drop_values(const lph_task *t, int count, const lph_wait_place *place) {
+  bool has_value = false;
+  for (int i = 1; i <= count; i++) has_value = has_value || !lua_isnil(t->L, -i);
+  lua_pop(t->L, count); /* first: a finalizer may resume the coroutine during the warning */
+  if (!has_value) return;
+  warning w = {place, "gave values to the event loop, which drops them"};
+  (void)lph_protected(t->ctx, warn_once, &w);
+}
+
+/* A warning may run finalizers, which may change the list. So only the first coroutine gets one. */
+void lph_warn_unfinished(lph_ctx *ctx, const lph_proc *lp) {
+  if (!lp->foreign) return;
+  PH_EACH(lph_task, t, lp->foreign, list) {
+    if (!lph_is_plain(t) || lph_waiting_task(t->L) != t) continue;
+    lph_wait_place place;
+    lph_find_wait(t, &place);
+    warning w = {&place, "never continues, because its process has returned"};
+    (void)lph_protected(ctx, warn_once, &w);
+    return;
+  }
+}

@@ -1,0 +1,287 @@
+-- Who continues a coroutine after its wait, and so gets its values. shared_coroutines_spec.lua has random histories.
+local phub = require "phub"
+local inside = require "spec.support.inside"
+local os_process = require "spec.support.os_process"
+local SLOWER = require "spec.support.slower"
+local future, gen_server, process = phub.future, phub.gen_server, phub.process
+local waiting = future.waiting
+
+local function on_close(fn) return setmetatable({}, { __close = fn }) end
+
+-- A coroutine that has begun to wait.
+local function start(resume, fn, ...)
+  local co = coroutine.create(fn)
+  assert.same({ true, waiting }, { resume(co, ...) })
+  return co
+end
+
+-- Calls is_over until it is true, and never waits.
+local function spin(is_over)
+  local deadline = process.now() + 20000 * SLOWER
+  while not is_over() do
+    if process.now() > deadline then error "no progress" end
+  end
+end
+
+-- Whatever was woken before this call has had its turn.
+local function settle()
+  for _ = 1, 5 do process.sleep(0) end
+end
+
+local function everywhere(title, fn)
+  it(title .. ", in the main chunk", fn)
+  it(title .. ", in a process", inside(fn))
+end
+
+describe("future.resume", function()
+  everywhere("gets what the coroutine yields, returns and raises after its waits", function()
+    local co, got = coroutine.create(function(first)
+      process.sleep(2)
+      local second = coroutine.yield(first)
+      process.sleep(2)
+      error(second, 0)
+    end), {}
+    local argument = "a"
+    spin(function()
+      local ok, value = future.resume(co, argument)
+      argument = value == waiting and "ignored" or "b"
+      if value ~= waiting then table.insert(got, { ok, value }) end
+      return coroutine.status(co) == "dead"
+    end)
+    assert.same({ { true, "a" }, { false, "b" } }, got)
+  end)
+
+  everywhere("keeps a reply that came in time, and a timeout, for the next resume", function()
+    local early, late = future.new(), future.new()
+    local answered = start(future.resume, function() return early:await(60000) end)
+    local expired = start(future.resume, function() return inside.code(late:await(0)) end)
+    early:resolve "yes"
+    settle()
+    assert.same({ "suspended", "suspended" }, { coroutine.status(answered), coroutine.status(expired) })
+    assert.same({ true, "yes" }, { future.resume(answered) })
+    assert.same({ true, "timeout" }, { future.resume(expired) })
+  end)
+
+  everywhere("takes a waiting coroutine from the event loop, and a plain resume gives it back", function()
+    local gate = future.new()
+    local function wait() gate:await() end
+    local taken, given = start(coroutine.resume, wait), start(future.resume, wait)
+    future.resume(taken)
+    coroutine.resume(given)
+    collectgarbage()
+    gate:resolve(true)
+    settle()
+    assert.same({ "suspended", "dead" }, { coroutine.status(taken), coroutine.status(given) })
+  end)
+
+  everywhere("lets a dropped coroutine be collected and closed, with its iterator", function()
+    local closed, has_continued = {}, false
+    local function guard(name) return on_close(function() table.insert(closed, name) end) end
+    start(future.resume, function()
+      local _ <close> = guard "outer"
+      for _ in coroutine.wrap(function()
+        local _ <close> = guard "inner"
+        process.sleep(0)
+        has_continued = true
+      end) do end
+    end)
+    inside.soon(function() return collectgarbage() and closed[2] end)
+    assert.same({ { "inner", "outer" }, false }, { closed, has_continued })
+  end)
+
+  it("does not continue one that a finalizer has kept", inside(function()
+    local kept, has_continued
+    setmetatable({ start(future.resume, function()
+      process.sleep(0)
+      has_continued = true
+    end) }, { __gc = function(box) kept = box[1] end })
+    collectgarbage()
+    inside.soon(function() return not future.resume(kept) end)
+    assert.is_nil(has_continued)
+  end))
+
+  it("cannot receive", inside(function()
+    assert.equal("cannot_wait", select(2, future.resume(coroutine.create(process.receive))).code)
+  end))
+
+  it("continues a server's coroutine in a later callback", inside(function()
+    local co = coroutine.create(function()
+      process.sleep(1)
+      return process.self()
+    end)
+    local server = assert(gen_server.start { init = function() return {} end,
+      handle_call = function() return select(2, future.resume(co)) == process.self() end })
+    assert.is_false(gen_server.call(server, "frame"))
+    inside.soon(function() return gen_server.call(server, "frame") end)
+    gen_server.stop(server)
+  end))
+end)
+
+describe("a plain resume", function()
+  everywhere("that is repeated until the coroutine is dead gets its result", function()
+    local co, result = coroutine.create(function()
+      process.sleep(20)
+      return "result"
+    end), nil
+    spin(function()
+      result = select(2, coroutine.resume(co))
+      return coroutine.status(co) == "dead"
+    end)
+    assert.equal("result", result)
+  end)
+
+  everywhere("in a busy round robin gets all values", function()
+    local workers, sum = {}, 0
+    for i = 1, 10 do
+      workers[i] = coroutine.create(function()
+        process.sleep(i)
+        coroutine.yield(i)
+        process.sleep(1)
+        return i
+      end)
+    end
+    spin(function()
+      local is_over = true
+      for _, co in ipairs(workers) do
+        local ok, value = coroutine.resume(co)
+        is_over = is_over and not ok
+        if math.type(value) then sum = sum + value end
+      end
+      return is_over
+    end)
+    assert.equal(110, sum)
+  end)
+
+  everywhere("leaves the coroutine to the event loop if its busy caller resumes it no more", function()
+    local done = future.new()
+    start(coroutine.resume, function()
+      process.sleep(1)
+      done:resolve(true)
+    end)
+    spin(function() return done:is_done() end)
+  end)
+end)
+
+describe("a caller that waits along", function()
+  local function numbers()
+    for i = 1, 2 do
+      process.sleep(1)
+      coroutine.yield(i)
+    end
+  end
+
+  local function gather(iterator)
+    local list = {}
+    for value in iterator do table.insert(list, value) end
+    return list
+  end
+
+  everywhere("is found below many adapters, and below tail calls", function()
+    local deep, tail = coroutine.wrap(numbers), coroutine.wrap(numbers)
+    for _ = 1, 100 do
+      local next_deep, next_tail = deep, tail
+      deep = function() return (next_deep()) end
+      tail = function() return next_tail() end
+    end
+    assert.same({ { 1, 2 }, { 1, 2 } }, { gather(deep), gather(tail) })
+  end)
+
+  it("is not the body of a loop, whatever that calls", inside(function()
+    local function begin() return coroutine.wrap(process.sleep)(0) end
+    local function by_tail_call() return begin() end
+    for _ in pairs { true } do assert.equal(waiting, (by_tail_call())) end
+    settle()
+  end))
+
+  everywhere("joins a wait that has begun without it", function()
+    local generator = coroutine.wrap(numbers)
+    assert.equal(waiting, generator())
+    assert.same({ 1, 2 }, gather(generator))
+    assert.same({ true, 1 }, { phub.coroutine.resume(start(future.resume, numbers)) })
+  end)
+
+  everywhere("gets an error if the process ends whose wait it has joined", function()
+    local co
+    local owner = process.spawn(function()
+      co = start(future.resume, process.sleep, math.huge)
+      process.sleep(math.huge)
+    end)
+    inside.soon(function() return co end)
+    process.spawn(function()
+      inside.soon(function() return coroutine.status(co) == "normal" end)
+      process.kill(owner, "kill")
+    end)
+    assert.is_false((phub.coroutine.resume(co)))
+  end)
+
+  it("keeps other processes out of its coroutine", inside(function()
+    local gate, ticket = future.new(), future.new()
+    local generator = process.wrap(function() return gate:await() end)
+    process.spawn(function() ticket:resolve(generator()) end)
+    settle()
+    assert.error_matches(generator, "cannot resume non%-suspended coroutine")
+    assert.equal("own", coroutine.wrap(function() coroutine.yield "own" end)())
+    gate:resolve(7)
+    assert.equal(7, ticket:await())
+  end))
+
+  it("closes its iterator when it is closed", inside(function()
+    local generator = coroutine.wrap(numbers)
+    assert.is_true(coroutine.close(start(coroutine.resume, gather, generator)))
+    assert.error_matches(generator, "cannot resume dead coroutine")
+  end))
+end)
+
+describe("the log", function()
+  after_each(os_process.finish)
+
+  local function log_of(source)
+    local p = os_process.lua('local phub = require "phub" local process = phub.process\n' .. source)
+    assert.same({ code = 0 }, p:wait(), p.errors)
+    return p.errors
+  end
+
+  it("has one warning for each place whose values the event loop drops", function()
+    local log = log_of [[
+      local function work() process.sleep(0) return 1 end
+      for _ = 1, 3 do coroutine.wrap(work)() end
+      coroutine.wrap(function() process.sleep(0) coroutine.yield(nil) end)()
+      process.sleep(10)]]
+    assert.equal(1, select(2, log:gsub("\n", "")), log)
+    assert.matches("waited at .*:2 gave values to the event loop.*process.wrap.*phub.future.resume", log)
+  end)
+
+  it("says that a tail call has left no line", function()
+    local log = log_of [[
+      local answer = phub.future.new()
+      coroutine.wrap(function() return answer:await() end)()
+      answer:resolve(1)
+      process.sleep(10)]]
+    assert.matches("waited in a tail call", log)
+  end)
+
+  it("warns when a process or the main chunk returns while a plain coroutine waits", function()
+    local log = log_of [[
+      local function leave(resume, fn) resume(coroutine.create(fn)) end
+      phub.run(function() leave(coroutine.resume, function() process.sleep(math.huge) end) end)
+      phub.run(function() leave(phub.future.resume, function() process.sleep(math.huge) end) end)
+      leave(coroutine.resume, function() process.sleep(math.huge) end)]]
+    assert.matches("^[^\n]*:3 never continues[^\n]*\n[^\n]*:5 never continues[^\n]*\n$", log)
+  end)
+
+  it("has the error of a cleanup inside xpcall, or says why not, and the next process is not affected", function()
+    local log = log_of [[
+      for _, protect in ipairs { xpcall, pcall } do
+        local pid = process.spawn(function()
+          local _ <close> = setmetatable({}, { __close = function() error "no rollback" end })
+          protect(function() process.sleep(math.huge) end, debug.traceback)
+        end)
+        process.sleep(1)
+        process.kill(pid, "kill")
+        repeat process.sleep(1) until not process.alive(pid)
+      end]]
+    local first, second = log:match "^(.-)\n(.*)"
+    assert.truthy(first:find "no rollback" or first:find "5%.4%.8", log)
+    assert.matches("in a <close> variable: .*no rollback", second)
+  end)
+end)
