@@ -51,7 +51,8 @@ local function poll(at)
   local link, problem = links.open(at, { only_reads = true })
   if not link then return command.UNREACHABLE, { problem } end
   local status, err = links.read_status(link, OTHERS_MS)
-  if not status then return err.code == "old_members" and command.NO or command.UNREACHABLE, { tostring(err) } end
+  if err and err.code == "old_members" then return command.NO, { tostring(err) } end
+  if not status then return command.UNREACHABLE, { tostring(err) } end
   local obstacles = obstacles_in(status)
   return obstacles[1] and command.NO or command.DONE, obstacles
 end
