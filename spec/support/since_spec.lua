@@ -5,7 +5,7 @@ local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 local MS = 120000
-local PAGE = "doc/page.md"
+local PAGE = "doc/glossary.md"
 local READS_PAGE = ("local text = read %q\n"):format(PAGE)
 local FAKE = '#!/bin/sh\necho "ran ${0##*/} $*"\n[ "$*" != "$FAILING" ] || exit 1\n'
 local FILES = {
