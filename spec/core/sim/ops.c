@@ -220,6 +220,7 @@ void sim_own_end(sim *s, const hs_kid *k) {
   sim_num *x = sim_num_of(s, k->n, k->id, k->num);
   const ph_row *r = row_of(k->n->hub, k->id);
   may_end(x, NULL);
+  x->has_finished |= s->finishing == k;
   /* without memory it starts again */
   if (!r || !r->child || r->child->proc != k->proc || s->oom) return;
   /* One that is being stopped may only obey, or have handed over its state. */

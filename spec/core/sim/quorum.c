@@ -160,6 +160,7 @@ static int missing(const sim *s, const side *x) {
     int runs = 0;
     const sim_num *num = s->nums[id];
     if (!num || num->next || num->kind != 'o' || sim_pair_is_outside(s, x->most, id)) continue;
+    if (num->has_finished) continue;
     for (int i = 0; i < s->w->count; i++)
       runs += x->most[i] && (s->w->live[i][id] || sleeps_at(s, i, id));
     if (runs != (s->guided ? can_start(s, x, num->guided[0]) : any)) return id;
