@@ -40,7 +40,7 @@ describe("the gateway's secret and the cookie", function()
       return gateway.phub({ "status", "--at", node.name }, { env = env }):wait(gateway.MS).code
     end
 
-    for used, accepted in folders.read "doc/guide/production.md":gmatch "\n| %d | (%a+) | (%a+) |" do
+    for used, accepted in folders.read "doc/operations/security.md":gmatch "\n| %d | (%a+) | (%a+) |" do
       assert.equal(200, status_with(nodes[1], old_token))
       for _, node in ipairs(nodes) do
         await_progress()

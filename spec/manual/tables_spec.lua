@@ -1,14 +1,19 @@
--- The manual's tables of problems, metrics, commands, flags, limits and hooks agree with the code, in both directions.
+-- The manual's tables of problems, metrics, errors, commands, flags, limits and hooks agree with the code, in both
+-- directions.
 -- timeout: 400
+local actor = require "phub.actor"
 local command = require "phub.command"
+local failure = require "phub.gateway.base.failure"
 local hook = require "phub.hook"
 local limit_options = require "phub.gateway.base.limit_options"
 local options = require "phub.command.base.options"
 local problem_kinds = require "phub.inspect.problem_kinds"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
+local os_process = require "spec.support.os_process"
 
 local MONITORING, GATEWAY = "doc/operations/monitoring.md", "doc/api/gateway.md"
+local ERRORS = "doc/api/errors.md"
 
 local function section(path, heading)
   local text = folders.read(path) .. "\n## "
@@ -57,13 +62,12 @@ describe("the manual", function()
 
   it("lists the metrics that a node serves", function()
     local listed = {}
-    local metrics = section(MONITORING, "Metrics")
+    local metrics = folders.read "doc/operations/metrics.md"
     local of_node, of_hubs, of_actors = table.unpack(tables_in(metrics))
     add_names(listed, "phub_", of_node)
     add_names(listed, "phub_hub_", of_hubs)
     add_names(listed, "phub_actor_", of_actors)
-    local others = section(GATEWAY, "Metrics") .. section("doc/api/limits.md", "Watching") ..
-      section("doc/api/sql.md", "Operation")
+    local others = section("doc/api/limits.md", "Watching") .. section("doc/api/sql.md", "Operation")
     for name in (metrics .. others):gmatch "`(phub_[%w_]*%w)[`{]" do listed[name] = true end
 
     local file = folders.new() .. "/app.lua"
@@ -101,6 +105,72 @@ describe("the manual", function()
       end
     end
     assert.same(expected, listed)
+  end)
+end)
+
+describe("the page of errors", function()
+  local function sources(paths)
+    local result, out = os_process.sh("grep -rh --exclude-dir=test '\"' " .. paths)
+    assert.equal(0, result.code)
+    return out
+  end
+
+  local listed = {}
+  for _, heading in ipairs { "Errors of calls", "Errors of the gateway", "Other codes" } do
+    for _, rows in ipairs(tables_in(section(ERRORS, heading))) do add_names(listed, "", rows) end
+  end
+
+  it("lists each code of the core", function()
+    local count = 0
+    for code in folders.read "core/base/error.h":gmatch 'X%(%u+, %d+, "([%l_]+)"' do
+      assert(listed[code], ERRORS .. " lacks " .. code)
+      count = count + 1
+    end
+    assert.is_true(count > 60)
+  end)
+
+  it("lists only codes that exist", function()
+    local text = sources "core/base/error.h lua"
+    for code in pairs(listed) do
+      local is_field = code:find "^err%."
+      assert(is_field or text:find('"' .. code .. '"', 1, true), code)
+    end
+  end)
+
+  it("has the status that the gateway gives to each error of a call", function()
+    for _, row in ipairs(tables_in(section(ERRORS, "Errors of calls"))[1]) do
+      local codes, field = row[1]:match "(.*) with `err%.([%l_]+)`"
+      for code in names_in(row[2] ~= "" and (codes or row[1]) or "") do
+        local err = { code = code }
+        if field then err[field] = true end
+        assert.equal(tonumber(row[2]), failure.of_call(err).status, row[1])
+      end
+    end
+  end)
+
+  it("quotes messages of the gateway for `busy`", function()
+    local text = sources "lua/phub/gateway"
+    for _, row in ipairs(tables_in(section(ERRORS, "Why do I get 503 `busy`%?"))[1]) do
+      for quoted in row[1]:gmatch "`(.-)`" do
+        local phrase = quoted:match "^limit (.*)" or quoted:match "^budget (.*)" or quoted
+        assert(text:find(phrase, 1, true), quoted)
+      end
+    end
+  end)
+end)
+
+describe("the reference of phub.actor", function()
+  it("has a heading and an example with a result for each function", function()
+    local expected, described = {}, {}
+    for name, value in pairs(actor) do
+      if type(value) == "function" then expected[name] = true end
+    end
+    local page = folders.read "doc/api/actor.md"
+    for name, start in page:gmatch "\n### actor%.([%l_]+)()" do
+      local example = page:sub(start, page:find("\n##", start, true) or -1):match "```lua\n(.-)```" or ""
+      described[name] = example:find("actor." .. name, 1, true) ~= nil and example:find "%-%->" ~= nil
+    end
+    assert.same(expected, described)
   end)
 end)
 
