@@ -13,6 +13,7 @@ static const uint64_t HELD = UINT64_MAX; /* what hubs wait for: a request that n
 struct ph_join_entry {
   uint64_t request;
   uint64_t refused_until; /* a node there has not let this one in, ns; 0: it has */
+  int refusal;            /* why */
   char text[PH_MAX_ADDRESS + 1];
 };
 
@@ -124,8 +125,9 @@ static void say(ph_join *j, const ph_join_entry *e) {
   const ph_env *env = ph_rt_env(j->rt);
   if (ph_now(env) < j->say_at) return;
   j->say_at = ph_due(env, SAY_MS);
-  ph_logf(env, PH_LOG_ERROR, "hubs start no children here as long as %s refuses this node",
-          e->text); /* why, the cluster machine has said */
+  ph_logf(env, PH_LOG_ERROR,
+          "%s has rejected the connection (%s); no child starts until it accepts", e->text,
+          ph_err_text(e->refusal));
 }
 
 static void on_time(ph_timer *t) {
@@ -204,6 +206,7 @@ static void answered(ph_join *j, const ph_record *e, const uint8_t *p) {
   if (e->a == j->met) j->met = 0;
   bool refuses = err == PH_ECONFLICT || err == PH_ECOOKIE || err == PH_ETLS;
   if (i < j->count && (refuses || !err)) j->entries[i].refused_until = refuses ? refusal_due(j) : 0;
+  if (i < j->count && refuses) j->entries[i].refusal = err;
   if (err) return;
   if (!is_self(j, p, e->n) || ++j->selves == j->count) ph_join_over(j);
 }

@@ -13,7 +13,7 @@
   X(OPTION, 4, "invalid_option", "invalid option")                                                 \
   X(SPEC, 5, "invalid_child_spec", "invalid child spec")                                           \
   X(NOTSUP, 6, "not_supported", "not supported yet")                                               \
-  X(NOTSERIAL, 7, "not_serialisable", "value cannot travel")                                       \
+  X(NOTSERIAL, 7, "not_serialisable", "value cannot be serialised")                                \
   X(TOOLARGE, 8, "too_large", "value too large")                                                   \
   X(TIMEOUT, 9, "timeout", "timed out")                                                            \
   X(NOPROC, 10, "noproc", "no such process")                                                       \
@@ -57,14 +57,14 @@
   X(FILES, 48, "too_many_files", "the limit of open files is reached")                             \
   X(CRYPTO, 49, "crypto", "OpenSSL cannot make an HMAC-SHA256")                                    \
   X(TLS, 50, "tls", "no encrypted connection: the log says why")                                   \
-  X(INVIEW, 51, "in_view", "the node is in view")                                                  \
+  X(INVIEW, 51, "in_view", "the node is still connected")                                          \
   X(NOMAPPING, 60, "missing_child_mapping", "the distribution strategy needs a child_mapping")     \
   X(BADMAPPING, 61, "invalid_child_mapping", "invalid child_mapping")                              \
   X(OTHERIDS, 62, "child_mapping_mismatch", "child_mapping and children have different ids")       \
   X(OTHERCOUNT, 63, "child_replication_mismatch", "as many nodes as instances expected")           \
-  X(INCOMPATIBLE, 64, "incompatible_strategies", "these do not go together")                       \
+  X(INCOMPATIBLE, 64, "incompatible_strategies", "these strategies are incompatible")              \
   X(PLACEMENT, 65, "invalid_placement", "the distribution strategy has no place for the child")    \
-  X(OLDMEMBERS, 66, "old_members", "a node of an older release is in view")                        \
+  X(OLDMEMBERS, 66, "old_members", "a node of an older release is still connected")                \
   X(NOTARGET, 67, "no_target_nodes", "no other node can take the children")                        \
   X(UNDRAINED, 68, "undrained", "undrain was called")                                              \
   X(NOMEMBER, 69, "node_not_found", "no such node of the hub takes children")                      \

@@ -35,8 +35,8 @@ int ph__flow_send(ph__link *l, const void *p, size_t n) {
   /* What was kept while the way changed may be more than the limit. */
   if (l->held > c->max_queue || sizeof(ph__message) + n > c->max_queue - l->held) {
     if (ph__once(c, "queue", l->node->name, l->node->name_len))
-      ph_logf(&c->env, PH_LOG_WARN, "cluster: %s does not read: too much waits for it, link closed",
-              l->node->name);
+      ph_logf(&c->env, PH_LOG_WARN,
+              "cluster: the send queue to %s exceeds max_queue; connection closed", l->node->name);
     return PH_EBUSY;
   }
   ph__message *m = ph_alloc(&c->env, sizeof *m + n);

@@ -30,8 +30,8 @@ static void tell(ph__node *node) {
     node->apart_due = c->seen + c->timeout / 2;
   } else if (c->seen >= node->apart_due && node->apart_due != PH_NEVER) {
     node->apart_due = PH_NEVER;
-    ph_logf(&c->env, PH_LOG_WARN, "cluster: %s has no link to this node, others pass messages on",
-            node->name);
+    ph_logf(&c->env, PH_LOG_WARN,
+            "cluster: no direct connection to %s; relaying through other nodes", node->name);
   }
   if (node->apart_due) ph__want(c, node->apart_due);
 }

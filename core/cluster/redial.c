@@ -220,6 +220,11 @@ static void log_failure(ph__target *t, int err) {
   bool lasting = err == PH_ECONFLICT || err == PH_EVERSION || t->fails >= LASTING_TRIES;
   if (t->warned || !lasting || !(t->why & PH__JOIN)) return;
   t->warned = true;
+  if (err == PH_ECONFLICT) {
+    ph_logf(&c->env, PH_LOG_WARN, "cluster: cannot join %s yet: a node named %s is already running",
+            t->text, c->name);
+    return;
+  }
   bool told = err == PH_ECOOKIE || err == PH_ETLS; /* by the handshake */
   ph_logf(&c->env, told ? PH_LOG_INFO : PH_LOG_WARN, "cluster: cannot join %s yet: %s", t->text,
           ph_err_text(err));

@@ -36,8 +36,10 @@ static void tell_forgotten(ph_hub *h) {
   if (ph__others_stay(h) || is_stored || strcmp(h->self.node->name, PH_NO_NAME) == 0) return;
   while (ph_hub_next(h, &it, &c)) n += !c.row->live->proposed;
   if (n > 0)
-    ph_logf(h->env, PH_LOG_WARN, "hub %s: no node goes on with it: %zu child%s forgotten", h->id, n,
-            n == 1 ? " is" : "ren are");
+    ph_logf(
+        h->env, PH_LOG_WARN,
+        "hub %s: the last node has stopped; without a storage, %zu child%s will not be restarted",
+        h->id, n, n == 1 ? "" : "ren");
 }
 
 static void finish(ph_hub *h) {
@@ -147,6 +149,7 @@ static void turn(ph_timer *t) {
   next = earlier(next, ph__acks_late(h));
   next = earlier(next, earlier(ph__children_look_at(h), ph__alarms_look_at(h)));
   next = earlier(next, earlier(h->moves.hold_until, h->quorum.ask_at));
+  if (h->quorum.warn_at) next = earlier(next, h->quorum.warn_at);
   next = earlier(next, h->placement.doubt_at);
   next = earlier(next, ph__seals_look(h));
   if (next < FAR && !h->turns.kicked) ph__arm(h, t, next);

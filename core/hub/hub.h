@@ -230,6 +230,8 @@ const ph_nodeent *ph_hub_next_member(ph_hub *h, const ph_nodeent *prev);
 
 /* The host answers a `start`: pid != 0 a local live process, else a packed reason (taken over). */
 void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason);
+/* True if a failure of this start would be neither logged nor tried again. */
+bool ph_hub_is_first_start(ph_hub *h, uint64_t token);
 /* Or this: the start function is not on this node. err: PH_ENOMODULE or PH_ENOFUNCTION; why: a line
  * for the log. */
 void ph_hub_lacks(ph_hub *h, uint64_t token, int err, const char *why);

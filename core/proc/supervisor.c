@@ -254,7 +254,7 @@ static bool may_restart(ph_sup *s) {
 
 static void restart(ph_sup *s, ph_sup_child *c) {
   if (!may_restart(s)) {
-    ph__sup_say(s, PH_LOG_ERROR, "too many restarts, it ends", c);
+    ph__sup_say(s, PH_LOG_ERROR, "restart limit reached; shutting down", c);
     end_with(s, ph_reason_get(s->sys, PH_REASON_SHUTDOWN));
     return;
   }

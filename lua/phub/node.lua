@@ -139,7 +139,7 @@ local function replaced(name)
     core.log("error", text .. "this one ends with exit code " .. REPLACED_CODE)
     core.leave_program(REPLACED_CODE)
   else
-    core.log("error", text .. "this one goes on without hubs and is no node any more (see exit_when_replaced)")
+    core.log("error", text .. "this process has left the cluster and stopped its hubs (see exit_when_replaced)")
     core.spawn(function() node.stop() end)
   end
 end

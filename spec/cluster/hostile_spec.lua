@@ -360,6 +360,6 @@ describe("the limits of node.start", function()
       conn:send(pack.array(pack.uint(34), pack.str "echo", pack.uint(1), from, pack.uint(i), big), 34)
     end
     assert.is_truthy(hostile.wait(function() return conn.closed_at end, 5000 * SLOWER))
-    eventually(function() return c[1].process.errors:find("evil@127.0.0.1 does not read", 1, true) end)
+    eventually(function() return c[1].process.errors:find("to evil@127.0.0.1 exceeds max_queue", 1, true) end)
   end)
 end)

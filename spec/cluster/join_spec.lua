@@ -75,7 +75,7 @@ describe("a node that is to join others", function()
     local new = c:add(options("cookie = 'another', join = { %q, %q }, join_wait = %d", NOBODY, one.address, WAIT_MS))
     local began = uv.hrtime()
     while uv.hrtime() - began < 2 * WAIT_MS * 1e6 do assert.equal(0, runs(new)) end
-    local said = "start no children here as long as " .. one.address
+    local said = one.address .. " has rejected the connection ("
     eventually(function() return new.process.errors:find(said, 1, true) end)
     one:kill()
     eventually(function() return runs(new) == COUNT end)

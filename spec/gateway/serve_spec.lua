@@ -57,6 +57,33 @@ describe("phub serve", function()
     assert.equal(3, #folders.names(file .. ".data"))
   end)
 
+  it("says each thing once with -n, and nothing alarming when it is stopped", function()
+    local process = gateway.phub({ "serve", file, "-n", "3", "--http", "0", "--name", gateway.name() },
+      { env = { PHUB_GATEWAY_SECRET = false } })
+    local nodes = { next_node(process), next_node(process), next_node(process) }
+    for i = 1, 20 do assert.equal(200, (nodes[1]:post(("/counter/c%d/add"):format(i)))) end
+    process:signal "term"
+    assert.same({ code = 143 }, process:wait(gateway.MS))
+    assert.equal(1, select(2, process.out:gsub("curl", "")), process.out)
+    local rest, warnings = process.errors:gsub("[^\n]* is for development[^\n]*\n", "")
+    assert.equal(1, warnings)
+    require "spec.support.logs".assert_empty(rest)
+  end)
+
+  it("ends with one line if the storage or a port of -n is in use", function()
+    local function serve(...) return gateway.phub { "serve", file, "-n", "2", "--name", gateway.name(), ... } end
+    local first = serve("--http", "0")
+    local port = first:expect("^Serving .*:(%d+)$", gateway.MS)
+    next_node(first)
+    for problem, second in pairs {
+      ["the storage %S+/node1"] = serve("--http", "0"),
+      ["the address 127.0.0.1:" .. port] = serve("--http", port, "--storage", folder .. "/other"),
+    } do
+      assert.same({ code = 1 }, second:wait(gateway.MS))
+      assert.matches("^phub: " .. problem .. " is in use; is the server already running%?\n$", second.errors)
+    end
+  end)
+
   it("refuses to start empty beside saved states when -n is added or left out", function()
     local storage = file .. ".data"
     local function serve(...) return gateway.phub { "serve", file, "--http", "0", "--name", gateway.name(), ... } end

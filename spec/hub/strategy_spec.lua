@@ -429,7 +429,7 @@ describe("phub.strategy", function()
     ]]
     assert.same({ code = 0 }, p:wait(60000), p.errors)
     assert.equal("4\town.belongs_to has failed: unyieldable: ran too long where Lua cannot yield", p.out:match "[^\n]+")
-    assert.matches("\n3\n.-own.children_init has failed: its methods have computed for too long again and again", p.out)
+    assert.matches("\n3\n.-own.children_init has failed: its methods have timed out three times", p.out)
   end)
 
   it("shows in the log what a method has returned, if that is wrong", function()

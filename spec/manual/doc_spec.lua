@@ -48,7 +48,7 @@ for _, path in ipairs(paths) do
           assert.same({ code = 0 }, p:wait(), p.errors)
           -- Some only begin a program, and the children of a node end with it.
           local errors = p.errors:gsub("[^\n]*did not call phub%.run[^\n]*\n", "")
-          logs.assert_empty((errors:gsub("[^\n]*no node goes on with it[^\n]*\n", "")))
+          logs.assert_empty((errors:gsub("[^\n]*the last node has stopped[^\n]*\n", "")))
           local said = {}
           for line in code:gmatch "%-%->%s*([^\n]*)\n" do said[#said + 1] = line .. "\n" end
           assert.equal(table.concat(said), p.out)

@@ -245,7 +245,7 @@ describe("the log", function()
       end)]],
     } do
       local errors = log(code, "error")
-      assert.matches("ended by an error: on purpose; stack traceback: .-culprit[^\n]*\n$", errors, nil, nil, name)
+      assert.matches("crashed: on purpose; stack traceback: .-culprit[^\n]*\n$", errors, nil, nil, name)
     end
   end)
 
@@ -266,11 +266,11 @@ describe("the log", function()
         for _ = 1, 10 do process.yield() end
       end)]]
     for expected, code in pairs {
-      ["process <[^>]+> %(child floor%-2 of hub h%) ended by an error: on purpose"] =
+      ["process <[^>]+> %(child floor%-2 of hub h%) crashed: on purpose"] =
         hub:format(server:format "culprit", "lobby", "pid"),
-      ["process <[^>]+> %(child lobby of child floor%-2 of hub h%) ended by an error: on purpose"] =
+      ["process <[^>]+> %(child lobby of child floor%-2 of hub h%) crashed: on purpose"] =
         hub:format(server:format "culprit", "floor", "supervisor.which_children(pid)[1].pid"),
-      ["process <[^>]+>, started by <[^>]+> %(child floor%-2 of hub h%), ended by an error: on purpose"] =
+      ["process <[^>]+>, started by <[^>]+> %(child floor%-2 of hub h%), crashed: on purpose"] =
         hub:format(server:format "function() process.spawn(culprit) return {} end", "lobby", "pid"),
     } do
       assert.matches(expected, log(code, "error"))

@@ -37,7 +37,7 @@ static void cut_pair_goes_on_over_a_third(void **state) {
       assert_int_equal(sim_links(&s, i), 1);
     }
     assert_int_equal(sim_told(&s, 2, PH_EV_LINK_RESET, NULL), 0);
-    expect_warnings(&s, 1, "cluster: %s has no link to this node, others pass messages on");
+    expect_warnings(&s, 1, "cluster: no direct connection to %s; relaying through other nodes");
     uint64_t relayed = sim_stats(&s, 2).relayed;
     sim_talk(&s);
     assert_true(sim_stats(&s, 2).relayed >= relayed + 2);

@@ -389,12 +389,17 @@ static void keep_reason(ph_child *c, ph_bytes *reason) {
   t->reason = ph_bytes_ref(reason);
 }
 
+/* False for a child's first start, whose failure goes to those who have asked for it. */
+static bool is_start_retried(ph_child *c) {
+  const ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
+  bool has_run = c->ran || ph__holds_only_state(ph__move_of(c));
+  return has_run || !in || in->confirmed || ph__has_saved_state(c);
+}
+
 static void failed(ph_hub *h, ph_child *c, ph_bytes *reason) {
   if (ph__is_secret(c) && waits_for_move(c, reason)) return;
-  ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
   keep_reason(c, reason);
-  bool has_run = c->ran || ph__holds_only_state(ph__move_of(c));
-  if (has_run || !in || in->confirmed || ph__has_saved_state(c)) {
+  if (is_start_retried(c)) {
     char why[PH_REASON_TEXT];
     ph_logf(h->env, PH_LOG_WARN, "hub %s: child %.*s could not be started, it is tried again: %s",
             h->id, (int)c->row->id_len, c->row->id, ph_reason_show(h->sys, reason, why));
@@ -429,6 +434,11 @@ static ph_bytes *refuse_sleeper(ph_hub *h, const ph_proc *p) {
 
 ph_child *ph_child_starting(ph_hub *h, uint64_t token) {
   return ph_index_find(&h->children.tokens, ph_hash64(token), by_token, &token);
+}
+
+bool ph_hub_is_first_start(ph_hub *h, uint64_t token) {
+  ph_child *c = ph_child_starting(h, token);
+  return c && !ph__is_secret(c) && !is_start_retried(c);
 }
 
 /* The child whose start function has answered; NULL: there is none. */
@@ -471,6 +481,14 @@ static void not_started(ph_hub *h, ph_child *c, ph_bytes *why) {
   failed(h, c, why);
 }
 
+static void log_foreign_process(const ph_hub *h, const ph_child *c, const ph_proc *p) {
+  char process[PH_PROC_TEXT];
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: the start function of child %.*s returned %s, which is in use already; expected "
+          "is a new process",
+          h->id, (int)c->row->id_len, c->row->id, ph_proc_show(h->sys, p->pid, process));
+}
+
 void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
   ph_child *c = answered(h, token);
   ph_proc *p = pid ? ph_proc_find(h->sys, pid) : NULL;
@@ -480,6 +498,7 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
     fits = false;
     reason = refuse_sleeper(h, p);
   }
+  if (c && p && !fits && !reason) log_foreign_process(h, c, p);
   if (c && !fits) {
     ph_bytes *why = refusal(h, p, reason);
     not_started(h, c, why);
@@ -531,8 +550,9 @@ static bool in_budget(ph_hub *h, uint64_t now) {
  * every child here is stopped, and starts again. */
 static void restart_all(ph_hub *h, ph_child *failed) {
   ph_logf(h->env, PH_LOG_WARN,
-          "hub %s: more than %u restarts in its time, %.*s the last: all children here start again",
-          h->id, h->cfg.max_restarts, (int)failed->row->id_len, failed->row->id);
+          "hub %s: over %u restarts in %g s (last: %.*s); restarting all children on this node",
+          h->id, h->cfg.max_restarts, (double)h->cfg.max_seconds, (int)failed->row->id_len,
+          failed->row->id);
   h->children.restarts = 0;
   ph__child_again(failed);
   PH_EACH_SAFE(ph_child, c, &h->children.all, list) {
@@ -547,7 +567,7 @@ static void log_repeated_end(ph_hub *h, const ph_child *c, const ph_bytes *reaso
   char why[PH_REASON_TEXT];
   if (c->extra && c->extra->backoffs) return;
   ph_logf(h->env, PH_LOG_WARN,
-          "hub %s: child %.*s ends again and again, and is started more slowly: %s", h->id,
+          "hub %s: child %.*s keeps crashing; its restarts are now delayed: %s", h->id,
           (int)c->row->id_len, c->row->id, ph_reason_show(h->sys, reason, why));
 }
 

@@ -70,12 +70,36 @@ void ph_hub_deadline(ph_hub *h, void (*moved)(void *ctx, uint64_t at), void *ctx
   if (moved) ph__kick(h);
 }
 
-static void log_quorum(const ph_hub *h, bool may) {
-  ph_logf(h->env, h->quorum.stopped_some ? PH_LOG_WARN : PH_LOG_INFO,
-          may                      ? "hub %s: there is a quorum again, its children may run"
-          : h->quorum.stopped_some ? "hub %s: there is no quorum, its children are stopped"
-                                   : "hub %s: there is no quorum, no child may run here",
-          h->id);
+static void log_lack(const ph_hub *h, int level) {
+  ph_logf(h->env, level, "hub %s: there is no quorum, %s", h->id,
+          h->quorum.stopped_some ? "its children are stopped" : "no child may run here");
+}
+
+/* The nodes of a cluster that is stopped leave in turn, so the last ones lose their quorum just
+ * before they are stopped themselves. After a graceful leave the warning therefore waits. */
+static void log_quorum(ph_hub *h, bool may) {
+  enum { STOP_GRACE_MS = 5000 };
+  ph_quorum *q = &h->quorum;
+  if (may) {
+    ph_logf(h->env, q->has_warned ? PH_LOG_WARN : PH_LOG_INFO,
+            "hub %s: there is a quorum again, its children may run", h->id);
+    q->has_warned = false;
+    return;
+  }
+  bool is_alarming = q->stopped_some && !h->life.stops;
+  bool follows_leave = q->left_at && ph_now(h->env) - q->left_at < PH_MS(STOP_GRACE_MS);
+  q->has_warned = is_alarming && !follows_leave;
+  if (is_alarming && follows_leave) q->warn_at = ph_due(h->env, STOP_GRACE_MS);
+  log_lack(h, q->has_warned ? PH_LOG_WARN : PH_LOG_INFO);
+}
+
+static void warn_when_due(ph_hub *h, bool may) {
+  ph_quorum *q = &h->quorum;
+  if (may || h->life.stops) q->warn_at = 0;
+  if (!q->warn_at || ph_now(h->env) < q->warn_at) return;
+  q->warn_at = 0;
+  q->has_warned = true;
+  log_lack(h, PH_LOG_WARN);
 }
 
 bool ph__partition_look(ph_hub *h) {
@@ -98,6 +122,7 @@ bool ph__partition_look(ph_hub *h) {
   if (may) look_at_waiting(h);
   uint64_t waiver_at = may && t->leases && !h->rules.mismatch ? ph__waiver_run(h) : PH_NEVER;
   if (waiver_at < h->quorum.ask_at) h->quorum.ask_at = waiver_at;
+  warn_when_due(h, may);
   if (may != ph__partitioned(&h->self)) return false;
   h->self.partitions++;
   if (!may) h->quorum.stopped_some = h->children.count > 0;

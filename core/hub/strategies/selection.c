@@ -133,8 +133,9 @@ static void log_change(const ph_hub *h, const ph_member *from) {
     differs = true;
     ph__strategy_text(&h->rules.given, (ph_kind)kind, own);
     ph__strategy_text(&h->rules.apply, (ph_kind)kind, now);
-    ph_logf(h->env, PH_LOG_WARN, "hub %s: runs with %s as %s, which has run longer, not with %s",
-            h->id, now, from->node->name, own);
+    ph_logf(h->env, PH_LOG_WARN,
+            "hub %s: uses strategy %s of the older node %s, instead of the configured %s", h->id,
+            now, from->node->name, own);
   }
   if (!differs) ph_logf(h->env, PH_LOG_INFO, "hub %s: has its own strategies", h->id);
 }
@@ -163,7 +164,7 @@ static void give_up(ph_hub *h, const ph_member *from, const char *lacking) {
 }
 
 void ph__work_again(ph_hub *h) {
-  ph_logf(h->env, PH_LOG_WARN, "hub %s runs children again: no node needs what this one lacks",
+  ph_logf(h->env, PH_LOG_WARN, "hub %s runs children again: the strategy mismatch is resolved",
           h->id);
   h->rules.mismatch = false;
   ph__search_advance(h, PH_ON_RESUME);

@@ -201,7 +201,7 @@ static void the_last_node_says_how_many_it_forgets(void **state) {
   (void)state;
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = hs_world(200 + seed, 3);
-    lines x = {.about = "forgotten"};
+    lines x = {.about = "will not be restarted"};
     bool one_by_one = seed % 2;
     s->hooks = (hs_hooks){.ctx = &x, .log = keep};
     hs_propose(s, 0, KIDS, 5, "ok", "permanent");
@@ -215,7 +215,9 @@ static void the_last_node_says_how_many_it_forgets(void **state) {
     }
     assert_true(hs_until(s, all_stopped, NULL, 10000));
     assert_in_range(x.count, 1, one_by_one ? 1 : 3);
-    assert_string_equal(x.last, "hub h: no node goes on with it: 50 children are forgotten");
+    assert_string_equal(
+        x.last,
+        "hub h: the last node has stopped; without a storage, 50 children will not be restarted");
     hs_free(s);
   }
 }

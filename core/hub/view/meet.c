@@ -73,6 +73,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   if (known) h->members.hellos--;
   if (m->phase == PH_OBSERVES) h->members.observers--;
   if (was) ph__event_gone(h, m);
+  if (was) h->quorum.left_at = m->leaving ? ph_now(h->env) : 0;
   m->phase = PH_UNKNOWN;
   m->standing = PH_AWAKE;
   m->snap_ok = m->rows_ok = m->ready = m->ready_sent = false;

@@ -121,7 +121,7 @@ int ph__on_sealed(ph_hub *h, ph_member *m, ph_reader *r) {
     ph__include_check(h);
   }
   if (!is_new || m->phase != PH_INCLUDED) return 0;
-  ph_logf(h->env, PH_LOG_WARN, "hub %s: goes on without %s, whose Lua stands still", h->id,
+  ph_logf(h->env, PH_LOG_WARN, "hub %s: continues without %s, whose event loop is blocked", h->id,
           m->node->name);
   ph__seal(h, m, seals);
   return 0;

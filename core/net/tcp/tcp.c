@@ -471,7 +471,7 @@ static int put_file(ph__tcp *t, const char *name, const char *address) {
   int file = ph__discovery_put(t->dir, name, address);
   if (file == PH_EIO)
     ph_logf(t->env, PH_LOG_WARN,
-            "%s cannot be written, or is not this user's alone: nobody finds this node by its name",
+            "%s cannot be written, or is accessible to other users; discovery by name is off",
             t->dir);
   return file;
 }

@@ -50,6 +50,7 @@ local VARIABLE = "PHUB_GATEWAY_SECRET"
 local settings = {
   VARIABLE = VARIABLE,
   default_secret = nil, ---@type string?  set by phub.testing, for an environment without a secret
+  warns_of_development = true, -- false if another node of the same command does that
 }
 
 local DEFAULTS = { listen = "127.0.0.1:8080" } ---@type table<string, any>

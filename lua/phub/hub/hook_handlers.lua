@@ -24,7 +24,7 @@ end
 -- As in child specs.
 local function is_arguments(value)
   if type(value) ~= "table" then return "a table" end
-  if value.n ~= nil and schema.integer(0, 250)(value.n) then return "a list; one with holes has a field n" end
+  if value.n ~= nil and schema.integer(0, 250)(value.n) then return "a list (use table.pack for nils)" end
 end
 
 local rules = {

@@ -4,11 +4,13 @@
 #include <limits.h>
 #include <linux/magic.h>
 #include <mimalloc.h>
+#include <netdb.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <time.h>
@@ -184,7 +186,24 @@ static int exec(lua_State *L) {
   return lph_error(L, PH_EIO, "cannot run %s: %s", program, strerror(errno));
 }
 
-const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
+/* is_port_taken(host, port) -> true if a server could not listen there because another one does */
+static int is_port_taken(lua_State *L) {
+  struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM}, *list;
+  if (getaddrinfo(luaL_checkstring(L, 1), luaL_checkstring(L, 2), &hints, &list)) return 0;
+  bool is_taken = true; /* a server uses the first address of the name that works */
+  for (const struct addrinfo *ai = list; ai && is_taken; ai = ai->ai_next) {
+    int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    is_taken = fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) &&
+               bind(fd, ai->ai_addr, ai->ai_addrlen) && errno == EADDRINUSE;
+    if (fd >= 0) close(fd);
+  }
+  freeaddrinfo(list);
+  lua_pushboolean(L, is_taken);
+  return 1;
+}
+
+const luaL_Reg lph_system_functions[] = {{"is_port_taken", is_port_taken},
+                                         {"real_path", real_path},
                                          {"file_owner", file_owner},
                                          {"read_from_terminal", read_from_terminal},
                                          {"may_be_tmpfs_mount", may_be_tmpfs_mount},

@@ -120,7 +120,8 @@ static int pack_args(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, lph_spec_
                  lua_tointeger(L, -1) <= 250;
   lua_pop(L, 1);
   if (counted) return 0;
-  return wrong(e, PH_ESPEC, "start", "the arguments must be a list; one with holes has a field n");
+  return wrong(e, PH_ESPEC, "start",
+               "the arguments must be a list, as in { { first = 0 } }; use table.pack for nils");
 }
 
 static int pack_start(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, lph_spec_error *e) {

@@ -257,7 +257,7 @@ static int node_forget(lua_State *L) {
   const char *name = luaL_checklstring(L, 1, &n);
   lph_main_turn(ctx, L);
   int rc = ph_node_forget(ctx->node, name, n);
-  if (rc == PH_EINVIEW) return lph_error(L, rc, "%s is in view", name);
+  if (rc == PH_EINVIEW) return lph_error(L, rc, "%s is still connected", name);
   if (rc == PH_ENOCONN) return lph_error(L, rc, "this observer reaches no member: ask a member");
   if (rc < 0) return lph_error(L, rc, NULL);
   lua_pushboolean(L, 1);

@@ -186,7 +186,7 @@ void lph_log_failure(lph_ctx *ctx, lua_State *L, int idx, int level, const char 
   field_text(L, idx, 2, message, sizeof message);
   field_text(L, idx, 3, trace, sizeof trace);
   ph_logf(ctx->env, level, "%s%s: %s; %s", process ? process : "an error in a callback",
-          process ? " ended by an error" : "", message, trace);
+          process ? " crashed" : "", message, trace);
 }
 
 /* ---- The way in for callbacks of the core ------------------------------------------------------

@@ -66,7 +66,7 @@ bool lph_own_ask(lph_method *m) {
   const char *text = "too many methods of strategies run inside one another";
   if (lph_closing(ctx)) return false;
   if (were_late(m->own, LATE_MOST)) {
-    text = "its methods have computed for too long again and again, and rest for a minute";
+    text = "its methods have timed out three times; the strategy is disabled for 60 s";
   } else if (ctx->methods < LPH_MAX_NEST) {
     ctx->methods++;
     int err = lph_start(ctx, ph_hub_pid(hub->h), run, m, ended, NULL);

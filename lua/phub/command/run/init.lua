@@ -110,8 +110,10 @@ local function spec_of(given, i, names, env, launcher)
   end
   words[#words + 1] = "--"
   table.move(given, 1, #given, #words + 1, words)
+  local variables = { PHUB_NODE_NUMBER = tostring(i) }
+  for name, value in pairs(env) do variables[name] = value end
   return require "phub".os_process.spec {
-    id = names[i], cmd = words, env = env, output = "inherit", stop_timeout = STOP_MS,
+    id = names[i], cmd = words, env = variables, output = "inherit", stop_timeout = STOP_MS,
   }
 end
 
@@ -125,10 +127,27 @@ local function lacks_ports(given, count)
   end
 end
 
+---@return string?
+local function find_obstacle(given, count, launcher)
+  local directories, addresses = {}, {}
+  for i = 1, count do
+    directories[#directories + 1] = launcher.node_options(i).storage
+    addresses[#addresses + 1] = address_of(given, "listen", i)
+    addresses[#addresses + 1] = address_of(given, "status", i)
+    if not given["reuse-port"] then addresses[#addresses + 1] = address_of(given, "http", i) end
+  end
+  return require "phub.command.run.obstacles".find(directories, addresses)
+end
+
 local function run_several(given, count, launcher)
   local phub = require "phub"
   local lack = lacks_ports(given, count)
   if lack then return command.misused(lack) end
+  local obstacle = find_obstacle(given, count, launcher)
+  if obstacle then
+    require "phub.command.base.print".complain(obstacle)
+    return command.NO
+  end
   local names, specs = {}, {}
   local short, host = name_of(given):match "^(.*)(@.*)$"
   for i = 1, count do names[i] = ("%s%d%s"):format(short, i, host) end

@@ -35,6 +35,10 @@ local function sample_request()
   return "/_openapi"
 end
 
+-- Of the nodes of -n, only the first one says what holds for all.
+---@return boolean
+local function is_first_node() return (os.getenv "PHUB_NODE_NUMBER" or "1") == "1" end
+
 ---@param file string
 ---@param address string
 local function greet(file, address)
@@ -42,7 +46,7 @@ local function greet(file, address)
   if (os.getenv "PHUB_GATEWAY_SECRET_FILE" or "") ~= "" then secret = '$(cat "$PHUB_GATEWAY_SECRET_FILE")' end
   local header = secret and (' -H "Authorization: Bearer %s"'):format(secret) or ""
   out.line(("Serving %s at http://%s"):format(out.plain(file), address))
-  out.line(("  curl http://%s%s%s"):format(address, sample_request(), header))
+  if is_first_node() then out.line(("  curl http://%s%s%s"):format(address, sample_request(), header)) end
   out.flush()
 end
 
@@ -81,6 +85,7 @@ local function start_serving(given)
   if given.dev then require "phub.once".enable_rehearsals() end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
+  require "phub.gateway.settings".warns_of_development = is_first_node()
   local gateway, err = phub.gateway.start(gateway_options(given))
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
   require "phub.hub.readiness".end_loading()
