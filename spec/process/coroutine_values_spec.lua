@@ -100,6 +100,23 @@ describe("future.resume", function()
     assert.is_nil(has_continued)
   end))
 
+  it("has a dropped one closed with its process, even if the cleanup collects garbage", inside(function()
+    local alive, was_alive = setmetatable({}, { __mode = "k" }), nil
+    local pid = process.spawn(function()
+      collectgarbage "stop"
+      alive[start(future.resume, function()
+        local _ <close> = on_close(coroutine.wrap(function()
+          collectgarbage "restart"
+          for _ = 1, 3 do collectgarbage() end
+          was_alive = next(alive) ~= nil
+        end))
+        process.sleep(math.huge)
+      end)] = true
+    end)
+    inside.ended(pid)
+    assert.is_true(was_alive)
+  end))
+
   it("cannot receive", inside(function()
     assert.equal("cannot_wait", select(2, future.resume(coroutine.create(process.receive))).code)
   end))

@@ -196,12 +196,20 @@ void lph_begin_close(lph_task *t) {
   lph_task_becomes(t, LPH_CLOSING);
 }
 
+/* The program may have dropped the coroutine, whose <close> variables may collect garbage. */
+static void anchor(const lph_task *t) {
+  if (!lua_checkstack(t->L, 3)) return;
+  lua_pushthread(t->L);
+  lph_slot_set(t->ctx, t->L, t->slot);
+}
+
 void lph_close(lph_task *t) {
   lph_ctx *ctx = t->ctx;
   cut_off(t);
   if (ctx->closing) return;
   /* The program may be running a coroutine of its own. That one finds its ticket void. */
   if (t->kind == LPH_T_FOREIGN && lph_is_active(t->L)) return;
+  if (t->kind == LPH_T_FOREIGN) anchor(t);
   lph_task_becomes(t, LPH_CLOSING);
   if (lua_status(t->L) != LUA_OK) {
     lph_task *cur = ctx->cur;

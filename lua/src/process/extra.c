@@ -123,7 +123,7 @@ void lph_extra_go_on(lph_task *t) {
     break;
   case LPH_FINISHED:
     lph_task_put(t, false);
-    break; /* its loop has */
+    break; /* its loop has, or it has left its wait */
   default:
     run_when_due(t);
   }

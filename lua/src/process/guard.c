@@ -11,15 +11,17 @@
 static int guard_gc(lua_State *L) {
   lph_task *t = *(lph_task **)lua_touserdata(L, 1);
   if (!t) return 0;
-  if (!lph_is_stepped(t) && !lph_is_looped(t)) { /* anchored: its frame is gone, or Lua closes */
-    if (lph_waiting_task(t->L) == t) return 0;
+  /* An error, or Lua's own functions, may have taken the coroutine out of its wait. */
+  bool still_waits = lph_waiting_task(t->L) == t;
+  if (lph_is_plain(t) && still_waits) return 0; /* it is anchored, so the Lua state is closing */
+  if (!lph_is_plain(t) && !lph_is_stepped(t) && !lph_is_looped(t)) {
     lph_void_ticket(t);
-    if (!lph_is_plain(t)) return 0;
+    return 0;
   }
   lph_proc *lp = t->proc;
   lua_settop(L, 1);
   lph_slot_set(t->ctx, L, t->slot);
-  lph_task_becomes(t, lph_is_stepped(t) ? LPH_CANCELLED : LPH_FINISHED);
+  lph_task_becomes(t, still_waits ? LPH_CANCELLED : LPH_FINISHED);
   lph_wait_drop(t);
   if (lph_put_off(t) < 0) return 0; /* no memory: it is freed when the process ends */
   if (lp && lp->p && lp->listens) ph_ready(lp->p); /* t may have been woken for a message */
