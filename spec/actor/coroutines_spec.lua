@@ -17,7 +17,7 @@ local function declare(script, folder)
   function Bank:get() return self.charges end
 
   local Order = actor("order", { state = {} })
-  function Order:pay() self.result = script() end
+  function Order:pay() self.result = script(self) end
   function Order:get() return self.result end
   actor.start { storage = folder }
 end
@@ -98,6 +98,27 @@ describe("a method that uses future.resume", function()
       end, crash_ms)
       assert.is_table(result, log)
       assert.same({ result[1], result[1], 2 }, { charges[1], charges[2], result[2] }, log)
+    end)
+
+    it("does not have its own work taken for a part of its coroutine's step " .. when, function()
+      local result, charges, log = run(function(self)
+        local gate = phub.future.new()
+        local co = coroutine.create(function()
+          actor.step("slow", function() phub.process.sleep(SLOW_MS) end)
+          gate:await()
+        end)
+        for _ = 1, 3 do
+          phub.future.resume(co)
+          phub.process.sleep(FRAME_MS)
+        end
+        self.count = (self.count or 0) + 1
+        charge(10)
+        gate:resolve(true)
+        while phub.future.resume(co) do phub.process.sleep(FRAME_MS) end
+        phub.process.sleep(2 * SLOW_MS)
+        return self.count
+      end, crash_ms)
+      assert.same({ 1, { 10 } }, { result, charges }, log)
     end)
   end
 

@@ -75,7 +75,7 @@ static bool is_in_iterator(lua_State *L, lph_manner manner) {
 
 bool lph_waits_along(lua_State *L, lph_manner manner) {
   if (manner == LPH_RESUME || manner == LPH_WRAP) return is_in_iterator(L, manner);
-  return manner == LPH_ALONG;
+  return manner == LPH_ALONG || manner == LPH_POLL_HELD;
 }
 
 /* ---- resume and wrap --------------------------------------------------------------------------
@@ -84,20 +84,21 @@ bool lph_waits_along(lua_State *L, lph_manner manner) {
 enum { FAILED = -1, YIELDS = -2 };
 
 typedef struct resumed {
-  int n;           /* the number of results on L; FAILED, with the error there; YIELDS: L has to */
-  lph_task *waits; /* YIELDS: the task whose wait that is; NULL: it is a preemption */
+  int n; /* the number of results on L; FAILED, with the error there; YIELDS: L has to */
+  lph_manner manner; /* YIELDS: of the next resume */
+  lph_task *waits;   /* YIELDS: the task whose wait that is; NULL: it is a preemption */
 } resumed;
 
 static resumed fail(lua_State *L, const char *message) {
   lua_pushstring(L, message);
-  return (resumed){FAILED, NULL};
+  return (resumed){.n = FAILED};
 }
 
 /* What L has resumed yields for a reason of phub's. */
-static int yield_too(lua_State *L, const lph_task *waits, lph_manner manner, lua_KFunction again) {
-  bool tells_caller = waits && waits->L == L && waits->kind == LPH_T_FOREIGN;
-  if (tells_caller) return lph_yield_waiting(L, waits, manner, again);
-  return lua_yieldk(L, 0, manner, again);
+static int yield_too(lua_State *L, resumed r, lua_KFunction again) {
+  bool tells_caller = r.waits && r.waits->L == L && r.waits->kind == LPH_T_FOREIGN;
+  if (tells_caller) return lph_yield_waiting(L, r.waits, r.manner, again);
+  return lua_yieldk(L, 0, r.manner, again);
 }
 
 static resumed resume(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs, lph_manner manner) {
@@ -109,18 +110,18 @@ static resumed resume(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs, lph_
   if (lph_level_leave(ctx, &level)) {
     lua_pop(co, n);
     if (level.waits) lph_mark_in_use(co);
-    return (resumed){YIELDS, level.waits};
+    return (resumed){YIELDS, (lph_manner)level.manner, level.waits};
   }
   if (status != LUA_OK && status != LUA_YIELD) {
     lua_xmove(co, L, 1);
-    return (resumed){FAILED, NULL};
+    return (resumed){.n = FAILED};
   }
   if (!lua_checkstack(L, n + 1)) {
     lua_pop(co, n);
     return fail(L, "too many results to resume");
   }
   lua_xmove(co, L, n);
-  return (resumed){n, NULL};
+  return (resumed){.n = n};
 }
 
 /* after YIELDS */
@@ -135,7 +136,7 @@ static const char loses_message[] =
 /* Do the nargs values on the top matter? Those of a generic `for` and of future.resume do not. */
 static bool passes_values(lua_State *L, int nargs, lph_manner manner) {
   while (nargs > 0 && lua_isnil(L, -nargs)) nargs--;
-  return nargs > 0 && manner != LPH_STEP && !lph_waits_along(L, manner);
+  return nargs > 0 && manner != LPH_POLL && !lph_waits_along(L, manner);
 }
 
 /* True if the main chunk has resumed co before, and the event loop has had no turn since. */
@@ -150,7 +151,7 @@ static resumed poll_waiting(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs
                             lph_manner manner) {
   if (passes_values(L, nargs, manner)) return fail(L, loses_message);
   bool is_main = ctx->cur == &ctx->main_task && !ctx->closing;
-  bool wants_turn = is_main && (manner == LPH_STEP || is_spinning_on(ctx, co));
+  bool wants_turn = is_main && (manner == LPH_POLL || is_spinning_on(ctx, co));
   resumed r = resume(L, ctx, co, 0, manner);
   bool waits = wants_turn && r.n == 1 && lua_status(co) == LUA_YIELD &&
                lph_suspension_of(ctx, co) == LPH_CO_WAITS;
@@ -165,7 +166,7 @@ static resumed resume_busy(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs,
   if (!lph_preempted_task(ctx, co)) return fail(L, "cannot resume non-suspended coroutine");
   if (passes_values(L, nargs, manner)) return fail(L, loses_message);
   lua_rawgetp(L, LUA_REGISTRYINDEX, &lph_waiting_key);
-  return (resumed){1, NULL};
+  return (resumed){.n = 1};
 }
 
 /* with the nargs values on the top as arguments */
@@ -219,18 +220,17 @@ static int leave(lua_State *L, lph_ctx *ctx, lua_State *co) {
   return lph_yield_exit(L);
 }
 
-static int resume_over(lua_State *L, lph_ctx *ctx, resumed r, lph_manner manner);
+static int resume_over(lua_State *L, lph_ctx *ctx, resumed r);
 
 static int resume_again(lua_State *L, int status, lua_KContext k) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
-  lph_manner manner = (lph_manner)k;
   (void)status;
   lua_settop(L, 1); /* without lph_yield_waiting's mark */
-  return resume_over(L, ctx, resume_stopped(L, ctx, lua_tothread(L, 1), manner), manner);
+  return resume_over(L, ctx, resume_stopped(L, ctx, lua_tothread(L, 1), (lph_manner)k));
 }
 
-static int resume_over(lua_State *L, lph_ctx *ctx, resumed r, lph_manner manner) {
-  if (r.n == YIELDS) return yield_too(L, r.waits, manner, resume_again);
+static int resume_over(lua_State *L, lph_ctx *ctx, resumed r) {
+  if (r.n == YIELDS) return yield_too(L, r, resume_again);
   if (lph_exiting(ctx)) return leave(L, ctx, lua_tothread(L, 1));
   lua_pushboolean(L, r.n >= 0);
   if (r.n < 0) {
@@ -244,7 +244,7 @@ static int resume_over(lua_State *L, lph_ctx *ctx, resumed r, lph_manner manner)
 static int resume_argument(lua_State *L, lph_manner manner) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
   lua_State *co = getco(L);
-  return resume_over(L, ctx, resume_first(L, ctx, co, lua_gettop(L) - 1, manner), manner);
+  return resume_over(L, ctx, resume_first(L, ctx, co, lua_gettop(L) - 1, manner));
 }
 
 static int co_resume(lua_State *L) {
@@ -258,7 +258,7 @@ static int co_resume_along(lua_State *L) {
 
 /* future.resume */
 static int co_step(lua_State *L) {
-  return resume_argument(L, LPH_STEP);
+  return resume_argument(L, LPH_POLL);
 }
 
 /* Up to Lua 5.4.2, coroutine.wrap ignores errors of the <close> variables that it closes. */
@@ -289,19 +289,18 @@ static int raise_of(lua_State *L, lph_ctx *ctx, lua_State *co) {
   return lua_error(L);
 }
 
-static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r, lph_manner manner);
+static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r);
 
 static int wrapped_again(lua_State *L, int status, lua_KContext k) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
   lua_State *co = lua_tothread(L, lua_upvalueindex(COROUTINE));
-  lph_manner manner = (lph_manner)k;
   (void)status;
   lua_settop(L, 0); /* without lph_yield_waiting's mark */
-  return wrapped_over(L, ctx, co, resume_stopped(L, ctx, co, manner), manner);
+  return wrapped_over(L, ctx, co, resume_stopped(L, ctx, co, (lph_manner)k));
 }
 
-static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r, lph_manner manner) {
-  if (r.n == YIELDS) return yield_too(L, r.waits, manner, wrapped_again);
+static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r) {
+  if (r.n == YIELDS) return yield_too(L, r, wrapped_again);
   if (lph_exiting(ctx)) return leave(L, ctx, co);
   return r.n >= 0 ? r.n : raise_of(L, ctx, co);
 }
@@ -309,7 +308,7 @@ static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r, lp
 static int resume_upvalue(lua_State *L, lph_manner manner) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
   lua_State *co = lua_tothread(L, lua_upvalueindex(COROUTINE));
-  return wrapped_over(L, ctx, co, resume_first(L, ctx, co, lua_gettop(L), manner), manner);
+  return wrapped_over(L, ctx, co, resume_first(L, ctx, co, lua_gettop(L), manner));
 }
 
 static int wrapped(lua_State *L) {
@@ -439,8 +438,20 @@ static const luaL_Reg functions[] = {{"resume", co_resume},
                                      {"status", co_status},
                                      {NULL, NULL}};
 
-static const luaL_Reg core_functions[] = {
-    {"resume_along", co_resume_along}, {"resume_step", co_step}, {NULL, NULL}};
+/* hold_callers(holds): each future.resume that has led to the running coroutine waits along with it
+ * from now on, or no longer does. */
+static int hold_callers(lua_State *L) {
+  lph_manner from = lua_toboolean(L, 1) ? LPH_POLL : LPH_POLL_HELD;
+  lph_manner to = from == LPH_POLL ? LPH_POLL_HELD : LPH_POLL;
+  for (lph_level *v = lph_get(L)->level; v && v->from; v = v->up)
+    if (v->manner == from) v->manner = (uint8_t)to;
+  return 0;
+}
+
+static const luaL_Reg core_functions[] = {{"hold_callers", hold_callers},
+                                          {"resume_along", co_resume_along},
+                                          {"resume_step", co_step},
+                                          {NULL, NULL}};
 
 void lph_open_coroutine(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, core_functions);

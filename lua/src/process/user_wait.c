@@ -95,10 +95,10 @@ static int tell_waiting(lua_State *L, lph_task *t) {
   return lph_yield_inside(L, t, lua_gettop(L), resumed);
 }
 
-static bool is_below_step(const lph_ctx *ctx, const lua_State *co) {
+static bool is_polled(const lph_ctx *ctx, const lua_State *co) {
   const lph_level *v = ctx->level;
   while (v && v->L != co) v = v->up;
-  return v && v->manner == LPH_STEP;
+  return v && v->manner == LPH_POLL;
 }
 
 static void note_plain_resume(lph_task *t) {
@@ -109,7 +109,7 @@ static void note_plain_resume(lph_task *t) {
 
 int lph_user_wait(lua_State *L, lph_task *t, lph_state looped) {
   lph_ctx *ctx = t->ctx;
-  lph_state state = is_below_step(ctx, t->L) ? LPH_STEPPED_WAITING : LPH_PLAIN_WAITING;
+  lph_state state = is_polled(ctx, t->L) ? LPH_STEPPED_WAITING : LPH_PLAIN_WAITING;
   if (ctx->loops && lph_ask_loops(L, t)) state = looped;
   bool is_plain = state == LPH_PLAIN_WAITING;
   if (is_plain && L == t->L) {
@@ -194,7 +194,7 @@ static int answer_poll(lua_State *L, lph_task *t) {
   lph_ctx *ctx = t->ctx;
   if (!lph_is_plain(t) && !lph_is_stepped(t)) return tell_waiting(L, t);
   bool joins = lph_waits_as(L, ctx) != t->L && lph_can_wait(L, ctx);
-  bool steps = joins || is_below_step(ctx, t->L);
+  bool steps = joins || is_polled(ctx, t->L);
   if (steps && lph_is_plain(t)) become_stepped(L, t);
   if (may_continue(t)) return continue_for_caller(L, t);
   if (joins) return join(L, t);

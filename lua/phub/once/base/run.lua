@@ -122,6 +122,9 @@ local TRANSITIONS = {
   failed = {},
 }
 
+-- Whatever runs during a step is a part of it, which a replay skips. So future.resume must not return meanwhile.
+local IN_STEP = { preparing = true, stepping = true, receiving = true }
+
 -- Most runs make no entry, cast or send, so all lists begin as this one.
 local NONE = setmetatable({}, { __newindex = function() error("the lists of a run grow only with Run:add") end })
 Run.entries, Run.replies, Run.casts, Run.held, Run.timers = NONE, NONE, NONE, NONE, NONE
@@ -152,6 +155,7 @@ function Run:enter(phase, cause)
   if self.is_marked then assert(self.written <= #self.entries, "a run has written an entry that it has not made") end
   if self.phase == "calling" then self.waits_for = nil end
   if self.phase ~= "receiving" and phase == "stepping" then self.step_at = core.now() end
+  if IN_STEP[phase] ~= IN_STEP[self.phase] then core.hold_callers(IN_STEP[phase]) end
   self.phase = phase
   if phase == "calling" then
     self.waits_for = assert(cause)
