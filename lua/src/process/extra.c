@@ -57,19 +57,18 @@ static bool is_where_it_stopped(const lph_task *t) {
   return lph_waiting_task(t->L) == t;
 }
 
-/* The place is looked up beforehand, since the frames are gone when the values come. */
+/* A warning names the wait after which the event loop has taken the coroutine over. That place is
+ * looked up beforehand, since the frames are gone when the values come. */
 static lph_outcome resume_foreign(lph_task *t) {
-  lph_wait_place place = {0};
-  if (t->state != LPH_PREEMPTED)
-    lph_find_wait(t, &place);
-  else if (t->place)
-    place = *t->place;
+  lph_wait_place place;
+  if (!t->place) lph_find_wait(t, &place);
   lph_outcome o = lph_resume(t, lph_resumer(t->ctx));
-  if (o.why == LPH_GIVES_WAY) {
-    if (!t->place) t->place = ph_alloc(t->ctx->env, sizeof place);
+  bool goes_on = o.why == LPH_WAITS || o.why == LPH_GIVES_WAY;
+  bool has_values = o.count && (o.why == LPH_YIELDS || o.why == LPH_RETURNS);
+  if (has_values) lph_drop_values(t, o.count, t->place ? t->place : &place);
+  if (goes_on && !t->place) {
+    t->place = ph_alloc(t->ctx->env, sizeof place);
     if (t->place) *t->place = place;
-  } else if (o.count && (o.why == LPH_YIELDS || o.why == LPH_RETURNS)) {
-    lph_drop_values(t, o.count, &place);
   }
   return o;
 }

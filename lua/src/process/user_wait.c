@@ -80,6 +80,8 @@ static void make_spare(lph_ctx *ctx, lph_task *t) {
     *at = unused->next;
     lph_task_put(unused, false);
   }
+  ph_free(ctx->env, t->place);
+  t->place = NULL;
   ph_list_remove(&t->list);
   t->next = ctx->spare;
   ctx->spare = t;
