@@ -62,10 +62,7 @@ end
 
 --- As `phub.start_children`.
 ---@type fun(hub: phub.hub_or_id, specs: phub.hub_child_spec[], options?: phub.start_options): "start_initiated"|phub.start_future|nil, phub.error?
-function distributor.init_children(hub, specs, options)
-  departures.note_start(hub, specs)
-  return schema.relay("init_children", 0, core.start_children, hub, specs, options)
-end
+distributor.init_children = renamed("init_children", core.start_children)
 
 --- As `phub.stop_children`.
 ---@type fun(hub: phub.hub_or_id, ids: string[], options?: phub.stop_options): "stop_initiated"|phub.stop_future|nil, phub.error?

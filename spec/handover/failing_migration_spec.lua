@@ -103,7 +103,7 @@ describe("a migration strategy", function()
   for _, steps in ipairs {
     "terminate raise", "terminate exit", "start", "start raise", "start exit", "terminate pairs", "swap_pairs",
     "terminate bad_option", "terminate bad_node", "terminate only_ids", "terminate only_specs",
-    "terminate init_children", "terminate worker pause",
+    "terminate init_children", "terminate start_children", "terminate start_child", "terminate worker pause",
   } do
     it(("moves the children with their states by the steps '%s'"):format(steps), function()
       local cluster <close> = new_cluster(steps)

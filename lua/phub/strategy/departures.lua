@@ -297,8 +297,10 @@ function departures.new(strategy, synchronization)
     local migration = { hub = hub.hub_id, handover = strategy.handover == true, given = {}, begins = {}, parted = {} }
     for _, id in ipairs(ids) do migration.given[id] = true end
     under_way[core.self()] = migration
+    core.watch_starts(departures.note_start)
     local _ <close> = setmetatable({}, { __close = function()
       under_way[core.self()] = nil
+      if not next(under_way) then core.watch_starts(nil) end
       finish(migration, ids)
       for _, id in ipairs(ids) do
         local now = target[id]
