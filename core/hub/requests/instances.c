@@ -79,7 +79,8 @@ bool ph_op_instance(const ph_op *op, size_t i, size_t k, ph_op_row *out) {
   const ph_req *q = &op->rows[i];
   const ph_instance *p = q->instances;
   while (p && k-- > 0) p = p->next;
-  if (!p) return false;
+  bool is_failed_stop = !ph__op_is_start(op) && q->status == PH_ROW_ERROR; /* of all instances */
+  if (!p || is_failed_stop) return false;
   ph_op_row_get(op, i, out);
   out->status = p->err || p->reason ? PH_ROW_ERROR : PH_ROW_DONE;
   out->pid = p->pid;
