@@ -78,7 +78,10 @@ function phub.start_link(given)
   if type(given) ~= "table" then schema.argerror(1, "start_link", "table", given) end
   local checked, specs = config.check(given)
   if not checked then return nil, specs end
-  local function start() return core.hub_start(checked, specs, given.child_metadata) end
+  local function start()
+    leaving.await_hub_start()
+    return core.hub_start(checked, specs, given.child_metadata)
+  end
   return closing(storage.connect(checked), function()
     local hub, err = start()
     if hub then return hub end

@@ -202,6 +202,8 @@ local function leave(ends_program, skips_functions)
   if ends_program then await_run() end
   leaving.run "spans"
   if not core.node_started() then return true end
+  local _ <close> = leaving.hold_hub_starts()
+  leaving.run "hubs" -- those that the program has started meanwhile
   -- Other nodes have done the work by now, or will: their replies must find this node.
   local late = core.now() + in_force.shutdown_timeout
   while not core.node_calls_over(core.now() >= late) do core.sleep(LOOK_MS) end
