@@ -1,0 +1,73 @@
+-- Starts, stops, moves and lookups of the children that anybody may use, and hooks.
+local calls = require "spec.plain.node.calls"
+local children = require "spec.plain.node.children"
+local draw = require "spec.plain.draw"
+local phub = require "phub"
+local program = require "spec.plain.node.program"
+
+local chance, one, pick = draw.chance, draw.one, draw.pick
+
+local GLOBAL_LIST_MS = 5000
+local DRAIN_GRACE_MS = 5000
+
+-- A request of a durable child first waits for that child's commit, without a limit.
+local function may_await_commit(place)
+  return place ~= "borrowed" and phub.process.info(phub.process.self()).child ~= nil
+end
+
+return {
+  { name = "start", weight = 4, run = function()
+    local hub, ids, specs = program.hub(), program.ids(), {}
+    for i, id in ipairs(ids) do specs[i] = children.spec(hub, id) end
+    local options = { check_existing = chance(0.5), on_failure = pick("continue", "rollback") }
+    options.metadata = { tag = "s" }
+    calls.request("phub.start_children", children.place(hub, ids, options), hub.id, specs)
+  end },
+  { name = "stop", run = function() calls.request("phub.stop_children", {}, program.hub().id, program.ids()) end },
+  { name = "redistribute", run = function()
+    local hub, id = program.hub(), program.id()
+    local options, node = children.place(hub, { id }, {}), one(program.plan.names)
+    calls.request("distributor.children_redist_init", options, hub.id, node, { { spec = children.spec(hub, id) } })
+  end },
+  { name = "terminate", run = function()
+    calls.make("distributor.children_terminate", nil, program.hub().id, program.ids(), nil, { timeout = draw.ms() })
+  end },
+  { name = "restart", run = function(place)
+    local hub, ms = program.hub(), draw.ms()
+    local id = program.any_id(hub)
+    local limit = not may_await_commit(place) and ms or nil
+    calls.make("phub.restart_child", limit, hub.id, pick(id, children.spec(hub, id)), { timeout = ms })
+  end },
+  { name = "migrate", run = function()
+    local hub, ms = program.hub(), draw.ms()
+    local node = pick(one(program.plan.names), nil)
+    calls.make("phub.migrate_child", ms, hub.id, program.any_id(hub), node, { timeout = ms })
+  end },
+  { name = "drain", run = function()
+    local hub, ms = program.hub(), draw.ms()
+    if chance(0.6) then return calls.make("phub.undrain", 0, hub.id) end
+    calls.make("phub.drain", ms + DRAIN_GRACE_MS, hub.id, { timeout = ms })
+  end },
+  { name = "look_up", run = function()
+    local name = pick("child_lookup", "get_pid", "get_pids", "tag_query", "metadata_query")
+    calls.make("phub." .. name, 0, program.hub().id, pick(program.id(), "s", "tag"))
+  end },
+  { name = "list", run = function()
+    local name = pick("process_list", "registry_dump", "which_children", "nodes", "is_locked", "ask_again")
+    calls.make("phub." .. name, 0, program.hub().id)
+  end },
+  { name = "list_all", run = function()
+    calls.make("phub.which_children", GLOBAL_LIST_MS, program.hub().id, "global")
+  end },
+  { name = "metrics", run = function() calls.make("phub.metrics", 0) end },
+  { name = "hook", run = function()
+    local key = one(program.plan.hooks)
+    calls.make("phub.register_hook_handlers", 0, program.hub().id, key, { program.handler(key) })
+  end },
+  { name = "unhook", run = function()
+    calls.make("phub.cancel_hook_handlers", 0, program.hub().id, one(program.plan.hooks), { pick("a", "b", "c") })
+  end },
+  { name = "dispatch", run = function()
+    calls.make("hook_manager.dispatch_hook", nil, program.hub().id, "mine", {})
+  end },
+}
