@@ -5,6 +5,7 @@
 #   make env              PATH, LUA_PATH and LUA_CPATH for this tree
 #   make install [PREFIX=...] [DESTDIR=...]
 #   make deb              the Debian package, in build/
+#   make doc              the manual as a searchable site, in build/doc
 #   make test             the tests for each commit; spec/tests.mk has this target, test-all and the other checks
 #   make deps             installs what all of these need, as root
 #
@@ -144,10 +145,10 @@ $(B)/bin/phub: FORCE
 GOALS := $(or $(MAKECMDGOALS),all)
 needed_by = $(if $(filter $(1),$(GOALS)),$(2))
 DEPS := $(if $(filter-out clean env format,$(GOALS)),build) $(call needed_by,demo install deb,run) \
-  $(call needed_by,deb,deb)
+  $(call needed_by,deb,deb) $(call needed_by,doc,run doc)
 deps:
 	@PHUB_DEPS='$(PHUB_DEPS)' CC='$(CC)' LUA='$(LUA)' LUA_VERSION='$(LUA_VERSION)' LUA_INCDIR='$(LUA_INCDIR)' \
-	  CFLAGS='$(CFLAGS) $(INCLUDES)' $(PC_PATH) PKG_CONFIG='$(PKG_CONFIG)' .ci/deps $(sort $(DEPS))
+	  CFLAGS='$(CFLAGS) $(INCLUDES)' $(PC_PATH) PKG_CONFIG='$(PKG_CONFIG)' PYTHON='$(PYTHON)' .ci/deps $(sort $(DEPS))
 
 # ---- compiling -----------------------------------------------------------------------------
 
@@ -229,6 +230,14 @@ endif
 
 deb: deps
 	@rockspec/debian/build
+
+# Debian's MkDocs belongs to Debian's Python, which may not be the first in PATH. Browsers search only through a server.
+PYTHON ?= /usr/bin/python3
+doc: all
+	@rm -rf build/doc-source && mkdir -p build/doc-source/commands
+	@$(IN_TREE) $(LUA) doc/site/commands.lua build/doc-source/commands
+	$(call say,DOC,build/doc)$(PYTHON) -B -X utf8 doc/site/build.py build/doc-source build/doc
+	@echo 'open build/doc/index.html, or to search it: python3 -m http.server --bind 127.0.0.1 --directory build/doc'
 
 # For eval in a shell: what is set already stays, the defaults too (a path that ends with ;;).
 path_with = $(subst ','\'',$(if $(findstring $(1),$(2)),$(2),$(1);$(patsubst %;;,%;,$(2:=;));))

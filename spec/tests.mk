@@ -206,7 +206,7 @@ instructions instructions-http instructions-baseline: all $(B)/instructions/inte
 
 HEADERS := $(sort $(shell find core lua/src -name '*.h' 2>/dev/null))
 C_FILES := $(CORE_ALL) $(BIND_ALL) $(HEADERS) $(KEEPER_SRC) lua/keeper/keeper.h
-LUA_CHECKED := $(sort $(wildcard lua/bin/phub lua spec examples .ci/*.lua .luacheckrc))
+LUA_CHECKED := $(sort $(wildcard lua/bin/phub lua spec examples doc/site/*.lua .ci/*.lua .luacheckrc))
 
 # The checks that need no build come first.
 lint: deps
