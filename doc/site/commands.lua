@@ -5,7 +5,7 @@ local written = require "phub.command.base.options".written
 local INDEX = [[
 # All commands
 
-[The `phub` command](../operations/command.md) explains how commands find a node, their environment, and their exit codes.
+[The `phub` command](../operations/command.md) explains their environment and their exit codes.
 
 | command | purpose |
 | --- | --- |]]
