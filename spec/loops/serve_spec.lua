@@ -155,6 +155,19 @@ describe("at the limit of open files", function()
     end))
   end
 
+  it("a socket can wait although no other has waited before", function()
+    local result, out, errors = os_process.sh(("ulimit -n 30; exec %s -e '%s'"):format(os_process.interpreter(), [[
+      local socket, files = require "phub.socket", {}
+      local a = assert(socket.udp())
+      assert(a:setsockname("127.0.0.1", 0))
+      repeat files[#files + 1] = io.open("/dev/null") until not io.open("/dev/null")
+      a:settimeout(0.01)
+      print(a:receive())
+    ]]))
+    assert.same({ code = 0 }, result, errors)
+    assert.equal("nil\ttimeout\n", out)
+  end)
+
   it("select goes on", function()
     local result, out, errors = os_process.sh(("ulimit -n 30; exec %s -e '%s'"):format(os_process.interpreter(), [[
       local phub = require "phub"

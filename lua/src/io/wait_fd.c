@@ -358,9 +358,13 @@ static int core_fd_closed(lua_State *L) {
  * that fails after a tick of the kernel. Closed ones are left alone. */
 static int core_adopt_fd(lua_State *L) {
   static const struct timeval no_time = {.tv_usec = 1};
-  const lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1));
+  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1));
   lph_refuse_if_simulated(L, ctx, "phub.socket");
   if (ctx->forbids_effects) return lph_refuse_effect(L);
+  /* The epoll set needs a descriptor, and a server may accept clients up to the limit before its
+   * first wait. If the set cannot be made now, that wait tries again and reports the error. */
+  bool is_usable = ctx->fork_gen == lph_fork_generation && !ctx->closing;
+  if (is_usable && !ctx->fds) (void)open_fds(ctx);
   int fd = (int)luaL_checkinteger(L, 1), flags = fcntl(fd, F_GETFD);
   if (flags >= 0) (void)fcntl(fd, F_SETFD, flags | FD_CLOEXEC);
   if (flags >= 0) (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &no_time, sizeof no_time);
