@@ -17,8 +17,10 @@ int lph_closethread(lua_State *co, lua_State *from) {
 }
 
 int lph_close_chain(lph_ctx *ctx, lua_State *co, lua_State *from) {
-  lua_State *inner = lua_status(co) == LUA_YIELD ? lph_resumed_by(co) : NULL;
-  if (inner && lua_status(inner) == LUA_YIELD) {
+  lua_State *inner = NULL;
+  if (lua_status(co) == LUA_YIELD)
+    inner = ctx->loops ? lph_resumed_by_thread(co) : lph_resumed_by(co);
+  if (inner && lua_status(inner) == LUA_YIELD && lua_checkstack(co, 1)) {
     lph_level level;
     lph_mark_in_use(co); /* the <close> variables of `inner` may know it */
     lph_level_enter(ctx, &level, inner, co);

@@ -38,11 +38,34 @@ static int wrapped(lua_State *L);
 static int wrapped_along(lua_State *L);
 enum { CONTEXT = 1, COROUTINE }; /* upvalues; only the wrapped functions have COROUTINE */
 
+static bool is_resume(lua_CFunction f) {
+  return f == co_resume || f == co_resume_along || f == co_step;
+}
+
+static bool is_wrapped(lua_CFunction f) {
+  return f == wrapped || f == wrapped_along;
+}
+
 lua_State *lph_resumed_by(lua_State *co) {
   lua_CFunction f = lph_innermost_function(co);
-  if (f == co_resume || f == co_resume_along || f == co_step) return lua_tothread(co, 1);
-  if (f == wrapped || f == wrapped_along) return lua_tothread(co, lua_upvalueindex(COROUTINE));
-  return NULL;
+  if (is_resume(f)) return lua_tothread(co, 1);
+  return is_wrapped(f) ? lua_tothread(co, lua_upvalueindex(COROUTINE)) : NULL;
+}
+
+lua_State *lph_resumed_by_thread(lua_State *co) {
+  enum { PAUSE_FRAMES = 16 };
+  lua_Debug ar;
+  if (!lua_checkstack(co, 2)) return NULL;
+  int top = lua_gettop(co);
+  lua_State *inner = NULL;
+  for (int level = 0; !inner && level < PAUSE_FRAMES && lua_getstack(co, level, &ar); level++) {
+    lua_getinfo(co, "f", &ar);
+    lua_CFunction f = lua_tocfunction(co, -1);
+    if (is_resume(f) && lua_getlocal(co, &ar, 1)) inner = lua_tothread(co, -1);
+    if (is_wrapped(f) && lua_getupvalue(co, -1, COROUTINE)) inner = lua_tothread(co, -1);
+    lua_settop(co, top);
+  }
+  return inner;
 }
 
 /* A tail call erases the name "for iterator". But only while a loop calls its iterator is the

@@ -124,6 +124,8 @@ bool lph_waits_along(lua_State *L, lph_manner manner);
 int lph_wrap(lua_State *L); /* process.wrap */
 /* What co, which has yielded, was resuming when it did; or NULL. */
 lua_State *lph_resumed_by(lua_State *co);
+/* The same if co may be a thread of another library's loop, which yields inside its `pause`. */
+lua_State *lph_resumed_by_thread(lua_State *co);
 bool lph_is_xpcall(lua_CFunction f);
 void lph_open_coroutine(lph_ctx *ctx, lua_State *L);
 

@@ -87,9 +87,9 @@ static void run(lph_task *t) {
       ph_logf(ctx->env, PH_LOG_ERROR, "out of memory: a coroutine does not go on");
     return;
   case LPH_EXITS:
-    if (t->proc) return;                      /* it is closed when its process ends */
-    ph_bytes_unref(ctx->env, t->exit_reason); /* <close> variables may use coroutines */
-    t->exit_reason = NULL;
+    if (t->proc) return; /* it is closed when its process ends */
+    ph_bytes_unref(ctx->env, t->exit_reason);
+    t->exit_reason = NULL; /* <close> variables may use coroutines */
     lph_close(t);
     break;
   default:
@@ -120,9 +120,9 @@ void lph_extra_go_on(lph_task *t) {
     lph_close(t);
     lph_task_put(t, false);
     break;
-  case LPH_FINISHED:
+  case LPH_FINISHED: /* its loop has, or it has left its wait */
     lph_task_put(t, false);
-    break; /* its loop has, or it has left its wait */
+    break;
   default:
     run_when_due(t);
   }
