@@ -59,7 +59,7 @@ local function new_event(name, data, options)
   if options and not options.to then
     mistakes.raise "actor.emit: the option to is nil: leave out the options to reach all watchers"
   end
-  local text, err = json.encode(data)
+  local text, err = core.json_encode_public(data)
   if not text then mistakes.raise("actor.emit: the data cannot be written as JSON: %s", assert(err).message) end
   if #text > MAX_DATA_BYTES then
     mistakes.raise("actor.emit: the data has %d bytes as JSON, and the limit is %d", #text, MAX_DATA_BYTES)

@@ -264,6 +264,7 @@ typedef struct encoder {
   lua_State *L;
   size_t bytes;
   bool has_floats;
+  bool hides_causes, has_hidden;
   int err;             /* with `problem` */
   const char *problem; /* static */
   char path[LPH_PATH]; /* of the value with the problem, built from its end */
@@ -364,6 +365,23 @@ static bool add_element(encoder *e, json_t *array, int depth) {
   return fill(e, value, lua_gettop(e->L), depth);
 }
 
+static bool is_text(lua_State *L, int idx, const char *text) {
+  return lua_type(L, idx) == LUA_TSTRING && strcmp(lua_tostring(L, idx), text) == 0;
+}
+
+/* True if the key at idx + 1 is the `reason` of an error, which may have the text and the traceback
+ * of what a callback has raised. The reason of a refusal is meant for the caller. */
+static bool is_cause(encoder *e, int idx) {
+  lua_State *L = e->L;
+  if (!is_text(L, idx + 1, "reason") || lph_table_kind(e->ctx, L, idx) != LPH_KIND_ERROR)
+    return false;
+  lua_pushliteral(L, "code");
+  lua_rawget(L, idx);
+  bool is_refusal = is_text(L, -1, "refused");
+  lua_pop(L, 1);
+  return !is_refusal;
+}
+
 static bool fill(encoder *e, json_t *value, int idx, int depth) {
   lua_State *L = e->L;
   if (!json_is_array(value) && !json_is_object(value)) return true;
@@ -371,8 +389,12 @@ static bool fill(encoder *e, json_t *value, int idx, int depth) {
     return refuse(e, PH_ENOTSERIAL, "nested deeper than 128 levels, or in a cycle");
   luaL_checkstack(L, 12, NULL);
   if (json_is_object(value)) {
-    for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1))
-      if (!add_member(e, value, depth + 1)) return add_to_path(e, idx + 1);
+    for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1)) {
+      if (e->hides_causes && is_cause(e, idx))
+        e->has_hidden = true;
+      else if (!add_member(e, value, depth + 1))
+        return add_to_path(e, idx + 1);
+    }
     return true;
   }
   for (lua_Integer i = 1;; i++) {
@@ -392,9 +414,8 @@ static const char *dump(lua_State *L, tree *t, unsigned digits) {
   return t->text;
 }
 
-/* encode(value) -> text; or nil, err */
-static int encode(lua_State *L) {
-  encoder e = {.ctx = lph_get(L), .L = L};
+static int push_text(lua_State *L, bool hides_causes) {
+  encoder e = {.ctx = lph_get(L), .L = L, .hides_causes = hides_causes};
   lua_settop(L, 1);
   tree *t = push_tree(L);
   lua_pushvalue(L, 1); /* `fill` keeps each key right above its table */
@@ -408,7 +429,21 @@ static int encode(lua_State *L) {
     lph_json_push_shortest(L, text);
   else
     lua_pushstring(L, e.has_floats ? dump(L, t, lph_json_common_digits(text)) : text);
-  return 1;
+  if (!e.has_hidden) return 1;
+  lua_pushnil(L);
+  lua_pushboolean(L, true);
+  return 3;
+}
+
+/* encode(value) -> text; or nil, err */
+static int encode(lua_State *L) {
+  return push_text(L, false);
+}
+
+/* encode_public(value): the same without the causes of errors. A third result is true if the value
+ * has one. */
+static int encode_public(lua_State *L) {
+  return push_text(L, true);
 }
 
 /* old_text(text) -> what 0.3.0 has written for the value that `encode` writes as this text; nothing
@@ -432,6 +467,7 @@ static int is_object(lua_State *L) {
 
 static const luaL_Reg functions[] = {{"json_decode", decode},
                                      {"json_encode", encode},
+                                     {"json_encode_public", encode_public},
                                      {"json_is_object", is_object},
                                      {"json_old_text", old_text},
                                      {NULL, NULL}};

@@ -15,6 +15,7 @@ local response = {}
 ---@field body string
 ---@field file? phub.gateway.file_part  instead of the body
 ---@field failure? phub.gateway.failure  that the response reports
+---@field value_with_causes? any  whose JSON is the body, without the causes of the errors in it
 ---@field stream? fun(socket: phub.gateway.socket)  writes the body; the connection is closed when it returns
 
 --- Every origin is allowed, because the gateway reads no cookies.
@@ -59,8 +60,12 @@ end
 ---@param status? integer  default 200
 ---@return phub.gateway.response  with the status 500 if JSON cannot hold the value
 function response.json(value, status)
-  local text, err = core.json_encode(value)
-  if text then return response.json_text(text, status) end
+  local text, err, has_causes = core.json_encode_public(value)
+  if text then
+    local reply = response.json_text(text, status)
+    if has_causes then reply.value_with_causes = value end
+    return reply
+  end
   core.log("error", "gateway: a result cannot be written as JSON: " .. tostring(err))
   return response.error(500, "not_serialisable", "the result cannot be written as JSON", err)
 end
@@ -78,6 +83,8 @@ end
 ---@return phub.gateway.response
 function response.with_cause(reply)
   local failed = reply.failure
+  local text = reply.value_with_causes and core.json_encode(reply.value_with_causes)
+  if text then reply.body = text .. "\n" end
   if failed and failed.cause ~= nil then reply.body = response.failure(failure.reveal(failed)).body end
   return reply
 end

@@ -3,7 +3,6 @@
 -- A watch that asks gets either a result of its own revision, or one of a batch that began after its request.
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
-local json = require "phub.json"
 local Lanes = require "phub.gateway.live.lanes"
 local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
@@ -140,7 +139,7 @@ function Results:member_of(reader, outcome)
   local reply, err = once.result(outcome)
   if reply and reply.reason ~= nil then err = messages.refusal(self.def, reader, reply) end
   if err and err.code ~= "refused" then return FAILED end
-  local text, problem = json.encode(err and failure.of_call(err).error or assert(reply)[1])
+  local text, problem = core.json_encode_public(err and failure.of_call(err).error or assert(reply)[1])
   if text then return (err and '"error":' or '"view":') .. text end
   core.log("error", ("gateway: the result of %s:%s is not JSON: %s"):format(self.def.name, reader, core.text(problem)))
   return FAILED

@@ -1,4 +1,5 @@
 -- Turns the result of a route's handler into a response. Any part of that result may hold text from the request.
+local core = require "phub.core"
 local json = require "phub.json"
 local schema = require "phub.internal.schema"
 
@@ -80,15 +81,17 @@ function result.response(given)
   if field ~= nil then error(("the field %s: %s"):format(schema.show(field), problem), 0) end
   local status = math.tointeger(rawget(given, "status")) or 200
   local body, value = rawget(given, "body"), rawget(given, "json")
+  local value_with_causes
   if value ~= nil then
     if body then error("body or json expected, got both", 0) end
-    local text, err = json.encode(value)
+    local text, err, has_causes = core.json_encode_public(value)
+    if has_causes and not HAS_NO_BODY[status] then value_with_causes = value end
     body = (text or error(tostring(err), 0)) .. "\n"
   end
   local content_type = value ~= nil and "application/json" or "text/plain; charset=utf-8"
   return {
     status = status, headers = headers_of(rawget(given, "headers") or {}, content_type),
-    body = not HAS_NO_BODY[status] and body or "",
+    body = not HAS_NO_BODY[status] and body or "", value_with_causes = value_with_causes,
   }
 end
 
