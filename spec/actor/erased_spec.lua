@@ -39,6 +39,12 @@ local function serve(storage)
     actor.step("mail", function() return address end)
     error "a bug"
   end
+  function Customer.block()
+    actor.step("mail", function() end)
+    error "a bug"
+  end
+  function Customer.tasks.ask() Customer "blocked":count_ending() end
+  function Customer.tasks.ask_in_map(_, address) actor.map("ask", { address }) end
   function Customer.tasks.spread(_, address) actor.map("crash", { address }) end
   if not storage:find "^postgresql:" then storage = storage .. "/" .. phub.node.self():match "%d+" end
   actor.start { cluster_size = 3, storage = storage }
@@ -278,6 +284,20 @@ for kind, new_storage in pairs(STORAGES) do
       cluster:sleep(30000)
       assert.equal(4, #listed)
       assert.same(listed, node:run(hidden_actors.ids))
+    end)
+
+    it("ends tasks and items that wait for a call", function()
+      node:run(function() actor "customer" "blocked":block() end)
+      node:run(call, nil, "move", MARK)
+      node:run(call, nil, "begin", "ask")
+      node:run(call, nil, "begin", "ask_in_map")
+      cluster:sleep(3000)
+      erase()
+      cluster:sleep(280000)
+      assert.is_true(is_stored())
+      cluster:sleep(90000)
+      assert.same({}, node:run(hidden_actors.describe))
+      assert.is_false(is_stored())
     end)
 
     it("gives tasks that ignore the cancel five minutes, also after a restart", function()

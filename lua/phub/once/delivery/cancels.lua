@@ -159,7 +159,7 @@ function cancels.abandon(self, warning)
   return true
 end
 
---- If the owner is erased, abandons a task that does not end in time. A call is not given up, as its target may run it.
+--- If the owner is erased, abandons a task that does not end in time. A call that it waits for may still run.
 ---@param self phub.once.instance
 function cancels.limit_cleanup(self)
   if self.is_cancelled ~= ERASED then return end
@@ -167,7 +167,7 @@ function cancels.limit_cleanup(self)
   self:spawn(function()
     while self:is_alive() and not self.ended do
       local run = self.run
-      local can_abandon = run and run.is_task and run.phase ~= "calling" and run.phase ~= "returned"
+      local can_abandon = run and run.is_task and run.phase ~= "returned"
       if can_abandon and core.now() >= deadline then
         return cancels.abandon(self, "abandons its task, which has not ended after the erasure of its owner")
       end
