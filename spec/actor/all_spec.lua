@@ -20,6 +20,16 @@ function Item:nothing() return nil end
 function Item:refuse() return nil, "no", 7 end
 function Item:flaky() assert(IS_FIXED, "a bug") return self:add(1) end
 function Item:ask(type, name) return (select(2, actor(type)(name):add(1)) or { code = "ok" }).code end
+function Item:pass(name) return Item(name):ask("boss", "b") end
+function Item:mend(name) assert(MENDED and MENDED[name], "a bug") return self:add(1) end
+function Item:greet(count, ms)
+  process.sleep(ms)
+  local list = {}
+  for i = 1, count do
+    if tostring(i) ~= actor.name() then table.insert(list, { Item(i), "add", 1 }) end
+  end
+  return #actor.all(list)
+end
 function Item:trace() return actor.trace_id() end
 
 local Boss = actor("boss", { state = { n = 0 } })
@@ -244,6 +254,38 @@ describe("actor.all", function()
     assert.equal(0, scene:call "get".n)
   end)
 
+  rule("12: ends all cycles of one group at once, also longer ones and behind a slow call", {
+    ["only the awaited call"] = { "delivery.deadlock", "open_call_toward(self, hints.toward) or item", "item" },
+  }, function()
+    local scene <close> = start(function(Item)
+      local began, list = actor.now(), { { Item(1), "add", 1, 3000 } }
+      for i = 2, 15 do list[i] = i % 2 == 0 and { Item(i), "ask", "boss", "b" } or { Item(i), "pass", 100 + i } end
+      return { table.concat(all(list), " ", 2), actor.now() - began < 4000 }
+    end)
+    assert.same({ ("circular_call"):rep(14, " "), true }, scene:call "perform")
+  end)
+
+  rule("12: ends the cycles of actors that all call each other", {
+    ["no check of later calls"] = { "effects.actions", "self:spawn(check_later_calls)", "" },
+  }, function()
+    local scene <close> = start(function(Item)
+      local began, list = actor.now(), {}
+      for i = 1, 12 do list[i] = { Item(i), "greet", 12, 200 } end
+      return { table.concat(all(list), " "), actor.now() - began < 5000 }
+    end)
+    assert.same({ ("11"):rep(12, " "), true }, scene:call "perform")
+  end)
+
+  it("is not what the error of a cycle advises when a read waits behind a cast", function()
+    local scene <close> = start(function(Item)
+      Item(1, { cast = true }):ask("boss", "b")
+      Item(1):peek()
+    end, { nodes = 1 })
+    scene.cluster[1]:run(function() require "phub.once".observe_cycles(function(_, text) _G.TEXT = text end) end)
+    scene:call "perform"
+    assert.matches("call to item:1 also waits for earlier casts", scene.cluster[1]:run(function() return _G.TEXT end))
+  end)
+
   it("completes in a cancelled task, whose call to its owner is fenced", function()
     local scene <close> = start(function(Item, boss)
       local first = all { { boss, "add", 1 }, { Item(1), "add", 1, 1000 } }
@@ -312,6 +354,87 @@ describe("actor.all", function()
       assert.same(case.counts, scene:counts(4))
     end)
   end
+
+  -- Ways to write the same four calls, each of which fails until MENDED has its number. The last form goes on after a
+  -- failure, so the calls that it makes itself are not repeated.
+  local FORMS = {
+    function(Item)
+      local list = {}
+      for i = 1, 4 do list[i] = { Item(i), "mend", i } end
+      _G.assert(not select(2, all(list)), "a call has failed")
+      return "done"
+    end,
+    function(Item)
+      for i = 1, 4 do _G.assert(Item(i):mend(i)) end
+      return "done"
+    end,
+    function(Item)
+      local count = 0
+      for i = 1, 4 do count = count + (Item(i):mend(i) or 0) end
+      return _G.assert(count == 4 and "done", "a call has failed")
+    end,
+  }
+
+  rule("22: repeats a failed call after a deploy to calls in turn", {
+    ["only calls at the journal's end"] = { "replay.retries", "if run.consumed < number then", "if false then" },
+    ["a replacement outside the group"] = { "replay.journal", "new.group = old.group", "" },
+    ["only code that stops"] = { "replay.retries", " or list[number].group and marked_group(list, number)", "" },
+  }, function()
+    for form = 2, 3 do
+      local scene <close> = start(FORMS[1], { nodes = 1 })
+      scene:set("MENDED", { false, true, false, true })
+      scene:call "begin"
+      scene:sleep(5000)
+      scene:set("WORK", FORMS[form])
+      scene:sleep(30000)
+      scene:set("MENDED", { true, true, true, true })
+      scene:sleep(70000)
+      assert.same({ 1, 1, 1, 1 }, scene:counts(4))
+      assert.equal("done", scene:result())
+    end
+  end)
+
+  it("does not repeat a failed call that later calls have made up for", function()
+    local function work(Item)
+      if Item(1):mend(1) then return "done" end
+      _G.assert(not _G.IS_STRICT, "a call has failed")
+      all { { Item(2), "add", 1 }, { Item(3), "add", 1 } }
+      error "a bug"
+    end
+    local scene <close> = start(work, { nodes = 1 })
+    scene:call "begin"
+    scene:sleep(5000)
+    scene:set("IS_STRICT", true)
+    scene:set("MENDED", { true })
+    scene:sleep(70000)
+    assert.same({ 0, 1, 1 }, scene:counts(3))
+  end)
+
+  it("makes each call once through any deploys between calls at once and in turn, with crashes", function()
+    testing.seeds(os.getenv "PHUB_SPEC_FULL" and 100 or 12, function(seed)
+      math.randomseed(seed)
+      local scene <close> = start(FORMS[1], { nodes = 1 })
+      local mended = { [math.random(4)] = true }
+      scene:set("MENDED", mended)
+      scene:call "begin"
+      for _ = 1, 6 do
+        scene:sleep(math.random(2) == 1 and math.random(40) or math.random(8000))
+        if math.random(3) == 1 then mended[math.random(4)] = true end
+        scene:set("MENDED", mended)
+        scene:set("WORK", FORMS[math.random(2)])
+        if scene:counts(4)[next(mended)] == 1 and math.random(2) == 1 then
+          scene.cluster[1]:run(function()
+            local pid = phub.get_pid("actors", "boss:b")
+            if pid then phub.process.kill(pid, "kill") end
+          end)
+        end
+      end
+      scene:set("MENDED", { true, true, true, true })
+      scene:sleep(70000)
+      assert.same({ 1, 1, 1, 1 }, scene:counts(4))
+      assert.equal("done", scene:result())
+    end)
+  end)
 
   it("keeps its random numbers if a deploy drops the first call, which has recorded them", function()
     local scene <close> = start(function(Item)

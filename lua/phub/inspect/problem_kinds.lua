@@ -1,6 +1,7 @@
 -- Everything that can be wrong with a hub on a node, and what an operator does about it. Causes precede their effects.
 -- A new entry here appears in `phub status`, on the status page and in the alerts, and needs a row in the manual.
 local application = require "phub.inspect.application"
+local backlogs = require "phub.inspect.backlogs"
 local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
@@ -20,6 +21,7 @@ local zone_problems = require "phub.inspect.zone_problems"
 ---@field waiting table<string, integer>  children without an instance, by reason
 ---@field suspended phub.once.stuck[]  children on this node
 ---@field failing_senders phub.once.stuck[]  likewise, those with a failing cast
+---@field backlogged phub.once.stuck[]  likewise, those whose outbox is at least half full
 ---@field unrestored { id: string, sender: string }[]  ruined and stopped actors, each with a child that waits for it
 ---@field ignoring_cancel string[]  ids of cancelled tasks that keep running into the fence
 ---@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
@@ -363,6 +365,8 @@ return {
       report_children(report, others, "has a failing cast", "have a failing cast")
     end,
   },
+  backlogs.full_outbox,
+  backlogs.long_outbox,
   {
     name = "late_archive", severity = "warning", is_shared = true, allows_stop = true,
     advice = "Read the log of `phub backup --archive`. If you have stopped it for good, run `phub archive retire`.",

@@ -65,10 +65,12 @@ local function gather_facts(waiting)
     facts.waiting, facts.suspended, facts.failing_senders = waiting[id] or {}, {}, {}
     facts.is_first_hub = facts == all[1]
     facts.missed_point = missed_points[id]
+    facts.backlogged = {}
     facts.unrestored = find_unrestored(children, id)
     for _, child in ipairs(children) do
       if child.hub == id and child.suspended then table.insert(facts.suspended, child) end
       if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child) end
+      if child.hub == id and child.backlog then table.insert(facts.backlogged, child) end
     end
     facts.ignoring_cancel = tasks.ignoring_cancel(id)
     facts.undeclared = undeclared[id] or {}

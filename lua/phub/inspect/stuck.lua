@@ -1,4 +1,4 @@
--- The exactly_once children that need an operator: those with a suspended callback or a failing cast.
+-- The exactly_once children that need an operator: those with a suspended callback, a failing cast or a long outbox.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local rows = require "phub.hub.rows"
@@ -92,6 +92,20 @@ function stuck.time_text(ms)
   return timestamp.in_zone(ms)
 end
 
+---@param queue phub.once.queue_summary
+---@return string
+function stuck.queue_text(queue)
+  local size = queue.bytes >= 1 << 20 and (" with %d MiB"):format(queue.bytes >> 20) or ""
+  return ("%d%s to %s"):format(queue.casts, size, queue.child)
+end
+
+local function outbox_text(status)
+  local queues = {}
+  for rank, queue in ipairs(status.queues or {}) do queues[rank] = stuck.queue_text(queue) end
+  local text = ("has %d in its outbox"):format(status.outbox)
+  return queues[1] and ("%s (%s)"):format(text, table.concat(queues, ", ")) or text
+end
+
 --- What `phub why` adds about an instance.
 ---@param status phub.once.status
 ---@return string[]
@@ -106,7 +120,7 @@ function stuck.texts(status)
       :format(suspended.attempts, suspended.error, table.concat(suspended.journal, "; "))
   end
   if call then texts[#texts + 1] = ("waits for the reply of child %s of hub %s"):format(call.child, call.hub) end
-  if status.outbox then texts[#texts + 1] = ("has %d in its outbox"):format(status.outbox) end
+  if status.outbox then texts[#texts + 1] = outbox_text(status) end
   for _, cast in ipairs(status.failing_casts or {}) do texts[#texts + 1] = "retries a " .. stuck.cast_text(cast) end
   if suspended or status.failing_casts then texts[#texts + 1] = "deploy a fix, or give up with phub abandon" end
   return texts

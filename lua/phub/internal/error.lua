@@ -15,7 +15,7 @@ core.own(debug.getinfo(1, "S").source:match "^(.*/)internal/error%.lua$")
 ---@field details? any  of an actor's refusal (code "refused"), which also has a `reason`
 ---@field rolled_back? true  `exit` from an exactly_once child: the callback has failed, and has had no effect
 ---@field suspended? true  `exit` from an exactly_once child: the callback has failed, and may complete later
----@field limit? "max_key_memory"  `busy`: the limit that has refused a new idempotency key
+---@field limit? "max_key_memory"|"outbox"  `busy`: the limit that has refused the call
 ---@field sqlstate? string  `sql`: the code of PostgreSQL
 ---@field constraint? string  `sql`: the one that was violated
 ---@field needs_spec? true  `no_child`: the child was stopped, and only a spec with exactly_once starts the next one yet

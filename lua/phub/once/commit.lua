@@ -2,6 +2,7 @@
 --
 -- Nothing waits between the first change of a record and the save. Otherwise a courier's checkpoint could commit the
 -- receipt, the casts or the removal of the journal together with the state from before the callback.
+local backpressure = require "phub.once.delivery.backpressure"
 local core = require "phub.core"
 local ending = require "phub.once.ending"
 local erasure = require "phub.once.erasure"
@@ -77,6 +78,7 @@ local function put_effects(self, run)
   for _, cast in ipairs(run.casts) do
     if not cast.is_sent then outbox.add_cast(self, cast.message) end
   end
+  if run.cast_targets then backpressure.note_casts(self, run) end
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
   if run.records then records.put(self, run.records) end

@@ -1,5 +1,6 @@
 -- What a node tells about its exactly_once children, and `phub abandon`. A child that is suspended or waits cannot read
 -- its mailbox, so these functions work on its instance from another process.
+local backlog = require "phub.once.delivery.backlog"
 local cancels = require "phub.once.delivery.cancels"
 local causes = require "phub.internal.causes"
 local core = require "phub.core"
@@ -37,6 +38,7 @@ local control = {}
 ---@field retries_in? integer  ms until the next attempt at a request
 ---@field obstacle? string  why an SQL transaction is being repeated
 ---@field outbox? integer  casts that are not delivered
+---@field queues? phub.once.queue_summary[]  the longest ones
 ---@field receipts? integer  messages of other children whose outcome is remembered
 ---@field keys? integer
 ---@field ended? true
@@ -208,6 +210,7 @@ function control.status(pid)
     suspended = suspension_of(self), failing_casts = casts[1] and casts, ended = self.ended and true or nil,
     waits_for = item and { hub = item.message.hub, child = values.id_of(item.message.to) },
     outbox = self.outbox.count > 0 and self.outbox.count or nil,
+    queues = self.outbox.count > 0 and backlog.longest(self) or nil,
     receipts = count(self.receipts), keys = keys > 0 and keys or nil,
     running = run and { message = message_text(self, run.message), ms = math.floor(core.now() - run.began_at) },
     step = running_step(run), limit = awaited_limit(run), retries_in = time_until_retry(run),
@@ -225,6 +228,7 @@ end
 ---@field unrestored? string[]  see outbox.unrestored_targets
 ---@field failing_casts integer
 ---@field cast_cause? phub.cause  of the oldest of them, if that is for a method
+---@field backlog? phub.once.backlog
 
 local function cause_of_cast(self, item)
   local name = timeline.method_name(self, values.id_of(item.message.to), item.message.body)
@@ -235,12 +239,13 @@ end
 local function describe_stuck(self)
   local cause, casts = timeline.cause(self), outbox.failures(self)
   local unrestored = outbox.unrestored_targets(self)
-  if not (cause or casts[1] or unrestored[1]) then return nil end
+  local long_outbox = backlog.is_long(self) and backlog.describe(self) or nil
+  if not (cause or casts[1] or unrestored[1] or long_outbox) then return nil end
   local task = self.host.describe_task(self.state)
   return {
     hub = self.hub, id = self.id, owner = task and task.owner, unrestored = unrestored[1] and unrestored,
     suspended = cause ~= nil, cause = cause, attempts = cause and self.journal.head.attempts,
-    failing_casts = #casts, cast_cause = casts[1] and cause_of_cast(self, casts[1]),
+    failing_casts = #casts, cast_cause = casts[1] and cause_of_cast(self, casts[1]), backlog = long_outbox,
   }
 end
 
@@ -248,8 +253,11 @@ end
 ---@return phub.once.stuck[]
 function control.stuck()
   local list, seen = {}, {}
-  for _, self in ipairs(restarting()) do list[#list + 1] = describe_stuck(self) end
-  for _, set in ipairs { failure.suspended, outbox.failing } do
+  for _, self in ipairs(restarting()) do
+    seen[self] = true
+    list[#list + 1] = describe_stuck(self)
+  end
+  for _, set in ipairs { failure.suspended, outbox.failing, backlog.watched } do
     for self in next, set do
       local child = self:is_alive() and describe_stuck(self)
       if not child then
@@ -332,14 +340,15 @@ local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = re
 ---@param hub string
 ---@param id string
 ---@param call string  a message id, the key of a cause, or the cause of a cancel; nil for abandon
+---@param hints? phub.once.probe_hints
 ---@return any
 ---@return phub.error?  `again`: the child does not run here at this moment
-function control.answer(question, hub, id, call)
+function control.answer(question, hub, id, call, hints)
   if question == "is_unneeded" then return reminders.is_unneeded(hub, id, call) end
   local pid = control.pid_of(hub, id)
   local self = pid and core.once_instance(pid)
   if not self then return nil, core.error("again", ("child %s does not run on %s"):format(id, core.node_self())) end
-  return QUESTIONS[question](self, call)
+  return QUESTIONS[question](self, call, hints)
 end
 
 return control

@@ -109,6 +109,8 @@ local function report_failure(self, run, reason, refusal)
     local answer = message.callback == "handle_cast" and for_cast or { outcome = { error = err } }
     if caller then core.server_reply(caller, answer) end
     if self.running_batch then batches.finish(self, self.running_batch, answer) end
+  elseif type(message.from) == "table" and err == run.outbox_refusal then -- the key stays free for a repetition
+    if caller then core.server_reply(caller, { outcome = { error = err } }) end
   elseif type(message.from) == "table" then
     inbox.conclude(self, message, { error = err }, caller)
   elseif message.from and self.exactly_once and (not had_journal or self:checkpoint()) then
@@ -144,6 +146,7 @@ function failure.handle(self, run, reason)
   local refusal = refusal_of(self, reason)
   local is_abandoned = self.journal and self.journal.head.abandoned
   local suspends = is_abandoned or journal.has_effect(self) or run.message.timer and not refusal
+  if not suspends then refusal = run.outbox_refusal or refusal end -- in whatever form the callback has passed it on
   if dry.examiner then dry.stop(self, "failure", { reason = reason, refusal = refusal, suspends = suspends }) end
   self.host.run_failed(self.state, reason, refusal, suspends)
   if suspends then return suspend(self, run, reason) end

@@ -1,6 +1,7 @@
 -- The entry to `exactly_once` (doc/dev/once_protocol.md). Other units use no other module of this directory, and change
 -- instances and runs only through their methods. In the other direction, phub.once calls only a host (base/host.lua).
 local actions = require "phub.once.effects.actions"
+local backlog = require "phub.once.delivery.backlog"
 local call_sites = require "phub.once.replay.call_sites"
 local callback = require "phub.once.callback"
 local caller = require "phub.once.delivery.caller"
@@ -21,7 +22,6 @@ local markers = require "phub.once.replay.markers"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local origins = require "phub.once.base.origins"
-local outbox = require "phub.once.delivery.outbox"
 local outside = require "phub.once.effects.outside"
 local passive = require "phub.once.base.passive"
 local records = require "phub.once.base.records"
@@ -88,7 +88,7 @@ once.declare_query = actions.declare_query
 function once.run() return core.once_instance(core.self()).run end
 
 ---@return boolean
-function once.is_outbox_full() return outbox.is_full(core.once_instance(core.self())) end
+function once.is_outbox_full() return backlog.is_outbox_full(core.once_instance(core.self())) end
 
 --- True while a message of the calling server to this child is under way.
 ---@param hub string

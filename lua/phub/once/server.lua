@@ -1,4 +1,5 @@
 -- Handles every message of an exactly_once server, and the envelopes that other servers get (doc/dev/once_protocol.md).
+local backpressure = require "phub.once.delivery.backpressure"
 local batches = require "phub.once.delivery.batches"
 local callback = require "phub.once.callback"
 local cancels = require "phub.once.delivery.cancels"
@@ -66,6 +67,9 @@ end
 
 local function run_next_cast(self, batch)
   local cast = batch.casts[batch.delivered + 1]
+  if self.pauses and backpressure.turns_back(self, batch.sender, cast[2]) then
+    return batches.finish(self, batch, backpressure.PAUSED)
+  end
   self.running_batch = batch
   local exit = run_message(self, "handle_cast", batch.sender, nil, cast[1], cast[2], cast[3])
   batches.advance(self, exit ~= nil)
@@ -85,6 +89,9 @@ function operations.execute(self, envelope, caller, needs)
   local obstacle = envelope.origin and self.host.obstacle(self.state, envelope.origin)
   if obstacle then return reply_now(self, caller, { failure = obstacle }) end
   if envelope.casts then return run_next_cast(self, batches.begin(self, envelope, caller, needs)) end
+  if self.pauses and backpressure.turns_back(self, envelope.sender, envelope.body) then
+    return reply_now(self, caller, backpressure.PAUSED)
+  end
   local name = envelope.kind == "call" and "handle_call" or "handle_cast"
   return run_message(self, name, envelope.sender, caller, envelope.id, envelope.body, envelope.origin)
 end
@@ -121,17 +128,19 @@ local function answer_again(self, envelope, caller, receipt)
   self:flush()
 end
 
--- A step of an actor or a task calls with a key too, and belongs to work that was accepted earlier.
-local function lacks_room_for_key(envelope)
-  local sender = envelope.origin and envelope.origin.kind
-  return sender ~= "actor" and sender ~= "task" and key_memory.is_full()
+-- The error of a limit that refuses a new key.
+---@return phub.error?
+local function limit_error(self, envelope)
+  if backpressure.is_from_step(envelope.origin) then return nil end
+  if not key_memory.is_full() then return self.pauses and backpressure.early_refusal(self, envelope.body) end
+  local err = core.error("busy", "the node has reached max_key_memory, and takes no new idempotency keys")
+  err.limit = "max_key_memory"
+  return err
 end
 
 -- The reply waits for a commit, which shows that no other instance has stored the key.
-local function refuse_key(self, caller)
-  local outcome = values.failure("busy", "the node has reached max_key_memory, and takes no new idempotency keys")
-  outcome.error.limit = "max_key_memory"
-  core.server_reply(caller, { outcome = outcome })
+local function refuse_key(self, caller, err)
+  core.server_reply(caller, { outcome = { error = err } })
   save(self)
 end
 
@@ -152,7 +161,8 @@ function operations.keyed(self, envelope, caller, needs)
   if result ~= "absent" then return refuse_unknown_key(self, caller, result) end
   if ttl and expiry.drop(caller, ttl) then return nil end
   if self.seal_credit <= 0 and self.clock then keys.seal(self) end -- a repetition has to work without a write
-  if key_memory.limit and lacks_room_for_key(envelope) then return refuse_key(self, caller) end
+  local refusal = (key_memory.limit or self.pauses) and limit_error(self, envelope)
+  if refusal then return refuse_key(self, caller, refusal) end
   if self.ended then
     if asks_for_spec(self, caller, needs) then return nil end
     if ending.refuses(self, needs) then return reply_now(self, caller, { outcome = no_child(self) }) end
@@ -227,6 +237,11 @@ local function handle_plain(self, name, value, from, needs, by_id)
   local timer = name == "timer" and value[2] or nil
   local message =
     { callback = timer and "handle_info" or name, body = core.once_pack(value, "message"), from = from, timer = timer }
+  if self.pauses then
+    if timer and backpressure.postpones(self, timer, value[3]) then return save(self) end
+    local refusal = from and backpressure.early_refusal(self, message.body)
+    if refusal then return core.once_refuse(from, refusal) end
+  end
   if message.body then value = core.once_unpack(message.body) end -- as in a replay, where a list's holes may shift `#`
   if self.clock then keys.note_pause(self) end
   return callback.run(self, message, value, nil, by_id)

@@ -70,6 +70,7 @@ function failure.of_call(err)
   if code == "busy" and err.limit == "max_key_memory" then
     return failure.did_not_run "the limit max_key_memory leaves no room for a new idempotency key"
   end
+  if code == "busy" and err.limit == "outbox" then return failure.did_not_run "the actor's outbox is full" end
   local status = STATUSES[code] or 504
   if code == "exit" and err.rolled_back then status = 500 end
   if code == "timeout" and err.waiting then status = 503 end

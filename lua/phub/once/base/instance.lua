@@ -51,6 +51,7 @@ local values = require "phub.once.base.values"
 ---@field running_batch? phub.once.batch  while the callback of one of its casts runs or is committed
 ---@field queues table<string, phub.once.queue>  by target
 ---@field outbox { casts: table<string, phub.once.item>, count: integer, bytes: integer, last: integer }
+---@field pauses? table<string, phub.once.pause>  by the name of their queue; never empty
 ---@field deferred? table<string, phub.once.message[]>  by target: casts that have left the outbox and wait for its stop
 ---@field releases { pid: phub.pid, id: string, batch?: string[] }[]  to be sent after the next save
 ---@field clock? phub.once.clock

@@ -56,6 +56,7 @@ local runs = {}
 ---@field searched? integer  how many entries that result covers
 ---@field actions? integer  its calls, steps, starts and stops
 ---@field group? phub.once.entry[]  the latest calls that it has made at once
+---@field open_calls? table<integer, phub.once.item>  while it waits for those
 ---@field markers? table<string, boolean>  the answers of actor.changed
 ---@field waits integer  its calls, and its steps other than readings
 ---@field outcome phub.once.outcome|false  the first reply to the run's own message
@@ -65,6 +66,8 @@ local runs = {}
 ---@field after_commit? function  a send that follows the host's state_changed, unless the state ends
 ---@field after_failure? function  a send that follows the save of a suspension, or of the removal of the journal
 ---@field timers (number|boolean)[]  the results of its changes of timers
+---@field timer_names string[]  of those timers, if the run's own message is a timer
+---@field outbox_refusal? phub.error  that one of its casts has raised
 ---@field answers? table<string, integer>  how often each request inside a step has been answered
 ---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass
 ---@field cast_targets? table<string, phub.once.queued_cast[]>  by values.address: the casts that a call has to send first
@@ -128,6 +131,7 @@ local IN_STEP = { preparing = true, stepping = true, receiving = true }
 -- Most runs make no entry, cast or send, so all lists begin as this one.
 local NONE = setmetatable({}, { __newindex = function() error("the lists of a run grow only with Run:add") end })
 Run.entries, Run.replies, Run.casts, Run.held, Run.timers = NONE, NONE, NONE, NONE, NONE
+Run.timer_names = NONE
 Run.written, Run.consumed, Run.waits = 0, 0, 0
 
 local Unmarked = { __index = Run }
@@ -192,7 +196,7 @@ function Run:group_ending_with(entry)
 end
 
 --- Appends to one of the run's lists.
----@param name "entries"|"replies"|"casts"|"held"|"timers"
+---@param name "entries"|"replies"|"casts"|"held"|"timers"|"timer_names"
 ---@param item any
 function Run:add(name, item)
   local list = self[name]

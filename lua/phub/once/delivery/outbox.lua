@@ -2,6 +2,7 @@
 --
 -- Casts are records of their own. A call is saved in the journal, and only takes its place in the queue, behind the
 -- earlier casts. The courier sends a message again until its outcome is known.
+local backlog = require "phub.once.delivery.backlog"
 local backoff = require "phub.internal.backoff"
 local batches = require "phub.once.delivery.batches"
 local cancels = require "phub.once.delivery.cancels"
@@ -30,6 +31,8 @@ local outbox = {}
 ---@field done? phub.future.object  of a call: gets the last phub.once.result
 ---@field failure? string  of a cast: why its last attempt has failed
 ---@field attempts? integer
+---@field is_being_checked? boolean  of a call: see deadlock.lua
+---@field has_begun? boolean  likewise
 
 --- What a transmission has achieved:
 ---
@@ -54,10 +57,10 @@ local outbox = {}
 ---@field first integer
 ---@field last integer
 ---@field courier? phub.pid
+---@field count? integer  of its casts
+---@field bytes? integer  likewise
 ---@field batch_limit? integer  see batches.adapt
 ---@field [integer] phub.once.item
-
-outbox.MOST_CASTS, outbox.MOST_BYTES = 10000, 16 << 20
 
 local ATTEMPT_MS = 60000
 local PAUSES = backoff(10, 1000)
@@ -89,7 +92,7 @@ local function failed(failure) return { tag = "failed", failure = failure } end
 
 -- The target answers false if the ticket is not valid.
 local function result_of(answer)
-  if not answer then return UNKNOWN end
+  if not answer or answer.is_paused then return UNKNOWN end
   if answer.outcome then return outbox.answered(answer.outcome, answer.holder) end
   if answer.delivered then
     local last = answer.last and result_of(answer.last)
@@ -205,17 +208,24 @@ end
 
 -- ---- Queues
 
-local function forget_cast(self, item)
+local function count_cast(amount, message, sign)
+  amount.count = (amount.count or 0) + sign
+  amount.bytes = (amount.bytes or 0) + sign * #message.body
+end
+
+local function forget_cast(self, queue, item)
   local box = self.outbox
   assert(box.casts[item.message.id] == item, "a cast has left the outbox twice")
-  box.casts[item.message.id], box.count, box.bytes = nil, box.count - 1, box.bytes - #item.message.body
+  box.casts[item.message.id] = nil
+  count_cast(box, item.message, -1)
+  count_cast(queue, item.message, -1)
   self:put(item.record, nil)
 end
 
 -- A target without exactly_once gets the cast at most once, so its removal is committed first.
-local function finish_cast(self, item, result)
+local function finish_cast(self, queue, item, result)
   local message = item.message
-  forget_cast(self, item)
+  forget_cast(self, queue, item)
   if result.tag == "answered" then
     self:release(result, message.id)
     local err = result.outcome.error
@@ -229,7 +239,7 @@ end
 local function finish(self, queue, item, result)
   assert(queue[queue.first] == item, "a message has overtaken an earlier one to the same target")
   queue[queue.first], queue.first = nil, queue.first + 1
-  if item.done then item.done:resolve(result) else finish_cast(self, item, result) end
+  if item.done then item.done:resolve(result) else finish_cast(self, queue, item, result) end
 end
 
 local DELIVERED = outbox.answered(values.DONE)
@@ -321,12 +331,16 @@ local function push(self, item)
   self.queues[name], queue.last = queue, queue.last + 1
   queue[queue.last] = item
   if not queue.courier then start_courier(self, queue) end
+  return queue
 end
 
 local function push_cast(self, message, number)
   local box, item = self.outbox, { message = message, record = instances.CAST .. number }
-  box.casts[message.id], box.count, box.bytes, box.last = item, box.count + 1, box.bytes + #message.body, number
-  push(self, item)
+  box.casts[message.id] = item
+  box.last = number
+  count_cast(box, message, 1)
+  count_cast(push(self, item), message, 1)
+  if backlog.is_long(self) then backlog.watched[self] = true end
   return item
 end
 
@@ -356,12 +370,6 @@ function outbox.add_call(self, message)
   local item = { message = message, done = core.future_new() }
   push(self, item)
   return item
-end
-
----@param self phub.once.instance
----@return boolean
-function outbox.is_full(self)
-  return self.outbox.count >= outbox.MOST_CASTS or self.outbox.bytes >= outbox.MOST_BYTES
 end
 
 --- Takes a message away from its courier. If `decide` returns a result, the delivery ends with it; otherwise it goes on.

@@ -8,6 +8,7 @@ local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local outbox = require "phub.once.delivery.outbox"
 local rehearsal = require "phub.once.replay.rehearsal"
+local retries = require "phub.once.replay.retries"
 local shutdown = require "phub.once.base.shutdown"
 local values = require "phub.once.base.values"
 local wrapped = require "phub.internal.wrapped"
@@ -109,19 +110,12 @@ end
 
 -- on_check runs once a second.
 local function await(self, run, number, item, on_check)
-  local is_checking = false
   run:enter("calling", item)
   local result = item.done:await(CHECK_MS)
   while not result do
     if item.message.awaits_restore then record_ruin(self, run, number) end
     if on_check then on_check() end
-    if not is_checking then
-      is_checking = true
-      self:spawn(function()
-        deadlock.check(self, item)
-        is_checking = false
-      end)
-    end
+    if not item.is_being_checked then self:spawn(function() deadlock.check(self, item) end) end
     result = item.done:await(CHECK_MS)
   end
   run:resume "executing"
@@ -165,8 +159,8 @@ function actions.call(self, run, message, refusal)
   return conclude(self, run, number, result)
 end
 
--- The run waits for one call at a time, in their order, and that is all that deadlock.lua needs to know. During a long
--- wait the later outcomes are recorded too, so that operators see them and their targets can drop the receipts.
+-- The run waits for one call at a time, in their order. During a long wait the later calls are checked for cycles too,
+-- and their outcomes are recorded, so that operators see them and their targets can drop the receipts.
 ---@param items table<integer, phub.once.item>  the open calls, by the numbers of their entries
 local function await_all(self, run, first, last, items)
   local function settle(number, result)
@@ -176,16 +170,29 @@ local function await_all(self, run, first, last, items)
     end
     conclude(self, run, number, result)
   end
+  local is_checking = false
+  local function check_later_calls()
+    for number = first, last do
+      if items[number] and items[number] ~= run.waits_for then deadlock.check_later(self, items[number]) end
+    end
+    is_checking = false
+  end
   local function record_later_calls()
+    if not is_checking then
+      is_checking = true
+      self:spawn(check_later_calls)
+    end
     for number = first, last do
       local item = items[number] ~= run.waits_for and items[number]
       if item and item.message.awaits_restore then record_ruin(self, run, number) end
       if item and item.done.state then settle(number, item.done:await()) end
     end
   end
+  run.open_calls = items
   for number = first, last do
     if items[number] then settle(number, await(self, run, number, items[number], record_later_calls)) end
   end
+  run.open_calls = nil
   note_time(run, run.entries[last]) -- the run's time continues from its last entry
   journal.update(self, run, last)
 end
@@ -206,6 +213,7 @@ function actions.call_all(self, run, messages, refusal)
   run.group = group
   if not is_open then return group end
   if dry.examiner then dry.stop(self, "action") end
+  retries.mark_group(self, group, numbers)
   journal.write(self, run)
   local items = {}
   for i, entry in ipairs(group) do

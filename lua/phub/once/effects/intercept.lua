@@ -2,13 +2,13 @@
 --
 -- lua/src/process/once.c calls these with the function's own implementation, followed by its arguments.
 local actions = require "phub.once.effects.actions"
+local backpressure = require "phub.once.delivery.backpressure"
 local caller = require "phub.once.delivery.caller"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local due_times = require "phub.once.replay.due_times"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
-local outbox = require "phub.once.delivery.outbox"
 local passive = require "phub.once.base.passive"
 local reads = require "phub.once.replay.reads"
 local rehearsal = require "phub.once.replay.rehearsal"
@@ -114,12 +114,6 @@ local function missing_hub(self, hub)
     ("hub %s does not run on this node: start it on every node that runs this child"):format(hub))
 end
 
-local function full_outbox(self)
-  if not outbox.is_full(self) then return nil end
-  return core.error("busy", ("the outbox is full with %d casts of %d bytes: see with phub why what they wait for")
-    :format(self.outbox.count, self.outbox.bytes))
-end
-
 local function nested_call(self, run, hub, target, message, options)
   local id = values.id_of(target)
   if hub == self.hub and id == self.id then
@@ -180,7 +174,7 @@ function intercept.hub_cast(cast, hub, target, message, options)
   if not hub_id or not self then return cast(hub, target, message, options) end
   local outgoing, err = prepare_detached("cast", hub_id, target, message, options)
   if not outgoing then return nil, err end
-  actions.cast(self, run, outgoing, missing_hub(self, hub_id) or full_outbox(self))
+  actions.cast(self, run, outgoing, missing_hub(self, hub_id) or backpressure.refusal(self, run, outgoing))
   return true
 end
 
@@ -226,7 +220,8 @@ function intercept.hub_send(send, hub, target, message, options)
   end
   local outgoing, err = prepare_detached("send", hub_id, target, message, options)
   if not outgoing then return nil, err end
-  if outbox.is_full(self) then error(full_outbox(self), 0) end
+  local refusal = backpressure.refusal(self, run, outgoing)
+  if refusal then error(refusal, 0) end
   actions.send(run, outgoing)
   return true
 end
@@ -317,6 +312,7 @@ function intercept.timer(change, ...)
   if err then self:or_crash(error, err, 0) end
   run.has_acted = run.has_acted or result ~= false
   run:add("timers", result)
+  if run.message.timer then run:add("timer_names", (...)) end
   return result
 end
 

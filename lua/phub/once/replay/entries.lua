@@ -30,6 +30,7 @@ local entries = {}
 ---@field draws? phub.once.draws  likewise
 ---@field awaits_restore? true  of a call: see phub.once.message
 ---@field is_accepted? true  likewise
+---@field group? string  of a call, since 0.8.0: equal for the calls that have left at once
 ---@field is_void? true  of a failed call among several, since 0.7.0: a replay may replace it or leave it out
 ---@field is_provisional? true  of a failed step: only a sleep has saved the failure, so an error may still repeat the step
 ---@field marker? string  of a reading that is a marker: its name

@@ -263,6 +263,7 @@ local function find(self, run, new)
   old = skip_optional(list, run, new)
   if not old or entries.match(old, new) then return old end
   if not (old.is_void or reads.may_replace(list, old, new)) then divergence.at_entry(self, run, new) end
+  new.group = old.group
   run.consumed = run.consumed + 1
   return nil
 end

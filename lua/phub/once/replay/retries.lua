@@ -88,6 +88,32 @@ local function reopen_step(self, number)
   entries.put(self, number, entry)
 end
 
+--- Marks calls that are about to leave at once. Code that makes them in turn may replay them.
+---@param self phub.once.instance
+---@param group phub.once.entry[]
+---@param numbers integer[]  of those entries in the run
+function retries.mark_group(self, group, numbers)
+  local name = group[#group].group or group[1].group or group[1].id
+  for i, entry in ipairs(group) do
+    local is_changed = entry.group ~= name
+    entry.group = name
+    local is_recorded = self.journal and self.journal.entries[numbers[i]] == entry
+    if is_changed and is_recorded then self:or_crash(entries.put, self, numbers[i], entry) end
+  end
+end
+
+-- The calls that have left at once with this entry, which is the last of them.
+---@param list phub.once.entry[]
+---@param last integer
+---@return phub.once.entry[]
+local function marked_group(list, last)
+  local group = {}
+  for number = 1, last do
+    if list[number].group == list[last].group then table.insert(group, list[number]) end
+  end
+  return group
+end
+
 ---@param list phub.once.entry[]
 ---@param last integer  the number of the group's last entry
 ---@param group phub.once.entry[]
@@ -98,6 +124,17 @@ local function first_failure(list, last, group)
     if entries.has_failed(list[number]) then first = number end
     if list[number] == group[1] then return first and { first = first, last_id = list[last].id } end
   end
+end
+
+-- Code that makes the calls of the journal's last group in turn stops at a failed one, or leaves the later ones out.
+-- Those have not depended on the failure, so it still counts as the last action.
+---@param list phub.once.entry[]
+---@param last integer
+---@param run phub.once.run
+---@return { first: integer, last_id: string }?
+local function failure_within_group(list, last, run)
+  local mark = last > 0 and list[last].group and first_failure(list, last, marked_group(list, last))
+  if mark and run.consumed >= mark.first then return mark end
 end
 
 --- Has the next attempt make the journal's last action again, if that has failed, and its trailing reads. The callback
@@ -111,9 +148,12 @@ function retries.mark_retry(self, run)
   head.retries_group = nil
   head.rereads_at = nil
   local has_raised_after = number > 0 and not run.divergence and run.consumed >= number
-  if not has_raised_after then return end
+  if not has_raised_after then
+    if run.consumed < number then head.retries_group = failure_within_group(list, number, run) end
+    return
+  end
   if reads.first_trailing(self.journal) then head.rereads_at = #list end
-  local group = run:group_ending_with(list[number])
+  local group = run:group_ending_with(list[number]) or list[number].group and marked_group(list, number)
   if list[number].is_provisional then
     reopen_step(self, number)
   elseif group then
@@ -151,10 +191,13 @@ local function forget_failures_of_group(self)
   remove_from(self, last) -- for the sleeps that have followed it
   kept.notes = nil
   entries.put(self, last, kept)
+  local name = list[mark.first].group or mark.last_id -- 0.7.0 has marked no groups
   for number = mark.first, last do
-    if entries.has_failed(list[number]) then
-      list[number].is_void = true
-      entries.put(self, number, list[number])
+    local entry = list[number]
+    if entry.kind == "call" then
+      entry.group = name
+      entry.is_void = entries.has_failed(entry) or nil
+      entries.put(self, number, entry)
     end
   end
 end
