@@ -71,6 +71,87 @@ describe("next in a method", function()
   end)
 end)
 
+describe("keys that are tables", function()
+  after_each(folders.remove)
+
+  local WARNING = "a replay may visit these keys in another order"
+
+  -- Each loop changes the keys that it visits. Their addresses follow an order that differs in each attempt.
+  local function new_scripts()
+    local attempts = 0
+    local function new_set()
+      local set = {}
+      attempts = attempts + 1
+      for i = 1, 30 do set[{ id = (i * 7 + attempts * 11) % 30, price = 0.5, tags = {} }] = true end
+      return set
+    end
+    local function visit(ids, key)
+      key.is_paid = true
+      table.insert(ids, key.id)
+    end
+    return {
+      pairs = function()
+        local ids = {}
+        for key in pairs(new_set()) do visit(ids, key) end
+        return ids
+      end,
+      next = function()
+        local ids = {}
+        for key in next, new_set() do visit(ids, key) end
+        return ids
+      end,
+      worklist = function()
+        local ids, set = {}, new_set()
+        while next(set) do
+          local key = next(set)
+          visit(ids, key)
+          set[key] = nil
+        end
+        return ids
+      end,
+    }
+  end
+
+  it("are ordered by their fields, in any kind of loop", function()
+    local s <close> = stage.new(new_scripts())
+    local first = s:call("p", "pairs")
+    assert.equal(30, #first)
+    for _, loop in ipairs { "pairs", "next", "worklist", "next" } do assert.same(first, s:call("p", loop)) end
+    assert.equal(0, s:count(WARNING))
+  end)
+
+  it("get a warning for each line at which only addresses tell them apart, except in a step", function()
+    local s <close> = stage.new { script = function()
+      local twins, functions = { [{ n = 1 }] = 1, [{ n = 1 }] = 2 }, { [print] = 1, [error] = 2 }
+      for _ = 1, 2 do
+        keys_of(pairs(twins))
+        keys_of(pairs(functions))
+        local _ = next(twins)
+        keys_of(pairs { [print] = 1, [{}] = 2, a = 3 })
+        actor.step("free", function() keys_of(pairs(twins)) end)
+      end
+    end }
+    s:call("p", "script")
+    assert.equal(3, s:count(WARNING))
+    assert.matches("order_spec.lua:%d+: " .. WARNING, s.cluster:log())
+  end)
+
+  for name, has_note in pairs { ["its order"] = true, ["the order of 0.7.0, which has left no note"] = false } do
+    it("keep " .. name .. " in a replay", function()
+      local s <close> = stage.new { script = function(self)
+        keys_of(pairs { [{ id = 1 }] = 1, [{ id = 2 }] = 2 })
+        local notes = require "phub.once".run().message.notes
+        self.order = notes.key_order
+        if not has_note then notes.key_order = nil end
+        actor.step("wait", function() require "phub.process".sleep(5000) end)
+      end }
+      s:begin "script"
+      s:crash()
+      assert.same({ has_note and "fields" or "address", has_note and 0 or 1 }, { s:state().order, s:count(WARNING) })
+    end)
+  end
+end)
+
 describe("table.sort in a method", function()
   in_method("is stable", function()
     for _, count in ipairs { 0, 1, 2, 3, 5, 8, 100, 1000 } do

@@ -17,6 +17,7 @@ local formats = require "phub.once.replay.formats"
 local hosts = require "phub.once.base.host"
 local instances = require "phub.once.base.instance"
 local intercept = require "phub.once.effects.intercept"
+local key_order = require "phub.once.replay.key_order"
 local lives = require "phub.once.base.lives"
 local markers = require "phub.once.replay.markers"
 local journal = require "phub.once.replay.journal"
@@ -32,6 +33,8 @@ local values = require "phub.once.base.values"
 local waits = require "phub.once.effects.waits"
 
 local once = {}
+
+core.once_set_key_order(key_order.current, key_order.warn)
 
 -- ---- Servers
 

@@ -1,13 +1,18 @@
 #include "process/pairs.h"
 
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/index.h"
 #include "process/once.h"
 #include "process/sort.h"
 
 /* ---- The order: by the name of the type, then by value, or by what `tostring` gives.
- * Journals depend on it, so it must not change. */
+ * An address differs in a replay, so the text of a table without __tostring is a digest of its
+ * fields. Journals depend on the order, so it must not change. */
 
 enum { BOOLEAN, FUNCTION, NUMBER, STRING, TABLE, THREAD, USERDATA };
 
@@ -75,14 +80,155 @@ static bool needs_anchor(const key *k) {
   return k->rank != STRING && k->rank != NUMBER;
 }
 
+/* ---- Keys that are objects. phub.once.replay.key_order decides for each run, and warns. */
+
+static const char decide_key = 0, warn_key = 0; /* its functions, in the registry */
+
+typedef enum rule {
+  UNDECIDED,
+  NOT_REPLAYED, /* by address, without a warning */
+  BY_ADDRESS,
+  BY_FIELDS,
+} rule;
+
+/* For one call of `pairs` or `next`. */
+typedef struct ordering {
+  lph_ctx *ctx;
+  rule rule;
+  bool keeps_digests; /* `next` must find its place again after the loop has changed a key */
+} ordering;
+
+static bool is_called_by_phub(const lph_ctx *ctx, lua_State *L) {
+  lua_Debug ar;
+  if (!ctx->own_len || !lua_getstack(L, 1, &ar) || !lua_getinfo(L, "S", &ar)) return false;
+  return ar.srclen >= ctx->own_len && memcmp(ar.source, ctx->own, ctx->own_len) == 0;
+}
+
+static rule rule_of(lua_State *L, ordering *o) {
+  if (o->rule != UNDECIDED) return o->rule;
+  o->rule = NOT_REPLAYED;
+  if (is_called_by_phub(o->ctx, L)) return o->rule;
+  if (!lph_is_journalled(o->ctx)) return o->rule = BY_FIELDS; /* a reader */
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &decide_key) == LUA_TFUNCTION) lua_call(L, 0, 1);
+  const char *name = lua_tostring(L, -1);
+  if (name) o->rule = strcmp(name, "fields") == 0 ? BY_FIELDS : BY_ADDRESS;
+  lua_pop(L, 1);
+  return o->rule;
+}
+
+/* Equal on all nodes. Of an object it has only the type. */
+static uint64_t digest_value(lua_State *L, int idx) {
+  int type = lua_type(L, idx);
+  if (type == LUA_TSTRING) {
+    size_t n;
+    const char *text = lua_tolstring(L, idx, &n);
+    return ph_hash(text, n, 0);
+  }
+  uint64_t bits = (uint64_t)lua_toboolean(L, idx);
+  if (lua_isinteger(L, idx)) {
+    bits = (uint64_t)lua_tointeger(L, idx);
+  } else if (type == LUA_TNUMBER) {
+    double x = lua_tonumber(L, idx);
+    if (!isnan(x)) memcpy(&bits, &x, sizeof bits);
+  }
+  return ph_hash64(ph_hash64(bits) + (uint64_t)type);
+}
+
+/* [-0, +1] */
+static void push_digest(lua_State *L, int table) {
+  char text[17];
+  uint64_t sum = 0;
+  for (lua_pushnil(L); lua_next(L, table); lua_pop(L, 1))
+    sum += ph_hash64(3 * digest_value(L, -2) + digest_value(L, -1));
+  snprintf(text, sizeof text, "%016" PRIx64, sum);
+  lua_pushstring(L, text);
+}
+
+static void push_weak_table(lua_State *L) {
+  lua_newtable(L);
+  lua_createtable(L, 0, 1);
+  lua_pushliteral(L, "k");
+  lua_setfield(L, -2, "__mode");
+  lua_setmetatable(L, -2);
+}
+
+static lph_rare *rare_of(const lph_ctx *ctx) { /* a callback and a reader have one */
+  return PH_CONTAINER(ctx->cur->proc->foreign, lph_rare, foreign);
+}
+
+/* The callback's traversals by their tables, and at DIGESTS the digests by their keys. [-0, +1] */
+enum { DIGESTS = 1 };
+static void push_cursors(lph_ctx *ctx, lua_State *L) {
+  lph_rare *rare = rare_of(ctx);
+  if (!rare->cursors) {
+    push_weak_table(L);
+    rare->cursors = lph_slot_new(ctx, L);
+  }
+  lph_slot_push(ctx, L, rare->cursors);
+}
+
+/* The digest that the table had when `next` first met it in this callback. [-0, +1] */
+static void push_kept_digest(lph_ctx *ctx, lua_State *L, int table) {
+  push_cursors(ctx, L);
+  int cursors = lua_gettop(L), digests = cursors + 1;
+  if (lua_rawgeti(L, cursors, DIGESTS) == LUA_TNIL) {
+    lua_pop(L, 1);
+    push_weak_table(L);
+    lua_pushvalue(L, digests);
+    lua_rawseti(L, cursors, DIGESTS);
+  }
+  lua_pushvalue(L, table);
+  if (lua_rawget(L, digests) == LUA_TNIL) {
+    push_digest(L, table);
+    lua_pushvalue(L, table);
+    lua_pushvalue(L, -2);
+    lua_rawset(L, digests);
+  }
+  lua_replace(L, cursors);
+  lua_settop(L, cursors);
+}
+
+static bool has_own_text(lua_State *L, int idx) {
+  if (luaL_getmetafield(L, idx, "__tostring") == LUA_TNIL) return false;
+  lua_pop(L, 1);
+  return true;
+}
+
+/* [-0, +1] */
+static const char *push_text(lua_State *L, ordering *o, int idx, size_t *len) {
+  luaL_checkstack(L, 8, NULL);
+  bool has_digest = lua_istable(L, idx) && !has_own_text(L, idx) && rule_of(L, o) == BY_FIELDS;
+  if (!has_digest) return luaL_tolstring(L, idx, len);
+  o->keeps_digests ? push_kept_digest(o->ctx, L, idx) : push_digest(L, idx);
+  return lua_tolstring(L, -1, len);
+}
+
+static bool has_address(const key *k) {
+  return strstr(k->text, ": 0x") != NULL;
+}
+
+static bool is_ordered_by_address(const key *a, const key *b) {
+  if (!a->object || a->rank != b->rank) return false;
+  if (has_address(a) && has_address(b)) return true;
+  return a->len == b->len && memcmp(a->text, b->text, a->len) == 0;
+}
+
+static void warn_of_addresses(lua_State *L, ordering *o) {
+  if (!lph_is_journalled(o->ctx) || rule_of(L, o) == NOT_REPLAYED) return;
+  lua_rawgetp(L, LUA_REGISTRYINDEX, &warn_key);
+  lua_call(L, 0, 0);
+}
+
+/* ---- Traversals */
+
 /* Describes the key at idx. Pushes the text of a key that needs an anchor. */
-static key describe(lua_State *L, int idx) {
+static key describe(lua_State *L, ordering *o, int idx) {
   key k = {.rank = rank_of(lua_type(L, idx))};
   if (k.rank == STRING) {
     k.text = lua_tolstring(L, idx, &k.len);
   } else if (k.rank != NUMBER) {
     k.object = lua_topointer(L, idx);
-    k.text = luaL_tolstring(L, lua_absindex(L, idx), &k.len);
+    k.text = push_text(L, o, lua_absindex(L, idx), &k.len);
   } else if (lua_isinteger(L, idx)) {
     k.integer = lua_tointeger(L, idx);
   } else {
@@ -94,7 +240,7 @@ static key describe(lua_State *L, int idx) {
 
 /* Pushes the list of the keys of the table at index 1, which anchors their texts at -place, and a
  * traversal of that list. [-0, +2] */
-static traversal *push_traversal(lua_State *L) {
+static traversal *push_traversal(lua_State *L, ordering *o) {
   uint32_t count = 0;
   lua_createtable(L, 8, 0);
   int list = lua_gettop(L);
@@ -106,15 +252,22 @@ static traversal *push_traversal(lua_State *L) {
   t->count = count;
   t->next = 0;
   bool is_sorted = true; /* as a list is */
+  bool has_objects = false;
   for (uint32_t i = 0; i < count; i++) {
     lua_rawgeti(L, list, i + 1);
-    t->keys[i] = describe(L, -1);
+    t->keys[i] = describe(L, o, -1);
+    has_objects = has_objects || t->keys[i].object;
     t->keys[i].place = i + 1;
     if (needs_anchor(&t->keys[i])) lua_rawseti(L, list, -(lua_Integer)i - 1);
     lua_pop(L, 1);
     is_sorted = is_sorted && (i == 0 || compare(&t->keys[i - 1], &t->keys[i]) <= 0);
   }
   if (!is_sorted) qsort(t->keys, count, sizeof(key), compare);
+  for (uint32_t i = 1; has_objects && i < count; i++) {
+    if (!is_ordered_by_address(&t->keys[i - 1], &t->keys[i])) continue;
+    warn_of_addresses(L, o);
+    break;
+  }
   return t;
 }
 
@@ -139,9 +292,9 @@ static int next_sorted(lua_State *L) {
 }
 
 /* The stack holds only the table. */
-static int sorted_pairs(lua_State *L) {
+static int sorted_pairs(lph_ctx *ctx, lua_State *L) {
   lua_pushvalue(L, 1);
-  push_traversal(L);
+  push_traversal(L, &(ordering){.ctx = ctx});
   lua_pushcclosure(L, next_sorted, 3);
   lua_insert(L, 1);
   lua_pushnil(L);
@@ -157,12 +310,12 @@ static int returned(lua_State *L, int status, lua_KContext k) {
 }
 
 static int pairs(lua_State *L) {
-  const lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
+  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
   luaL_checkany(L, 1);
   bool is_plain = lua_istable(L, 1) && luaL_getmetafield(L, 1, "__pairs") == LUA_TNIL;
   lua_settop(L, 1);
   if (is_plain && ctx->has_once && !ctx->closing && (lph_is_journalled(ctx) || lph_is_reader(ctx)))
-    return sorted_pairs(L);
+    return sorted_pairs(ctx, L);
   if (is_plain && !lua_isnil(L, lua_upvalueindex(NEXT))) {
     lua_pushvalue(L, lua_upvalueindex(NEXT));
     lua_pushvalue(L, 1);
@@ -195,24 +348,6 @@ static void push_next(lua_State *L, int former) {
 
 enum { SOURCE = 1, PREVIOUS, CURSORS };
 
-static lph_rare *rare_of(const lph_ctx *ctx) { /* a callback and a reader have one */
-  return PH_CONTAINER(ctx->cur->proc->foreign, lph_rare, foreign);
-}
-
-/* The callback's traversals, by their tables. [-0, +1] */
-static void push_cursors(lph_ctx *ctx, lua_State *L) {
-  lph_rare *rare = rare_of(ctx);
-  if (!rare->cursors) {
-    lua_newtable(L);
-    lua_createtable(L, 0, 1);
-    lua_pushliteral(L, "k");
-    lua_setfield(L, -2, "__mode");
-    lua_setmetatable(L, -2);
-    rare->cursors = lph_slot_new(ctx, L);
-  }
-  lph_slot_push(ctx, L, rare->cursors);
-}
-
 static void forget_traversal(lph_ctx *ctx, lua_State *L) {
   if (!rare_of(ctx)->cursors) return;
   push_cursors(ctx, L);
@@ -222,14 +357,17 @@ static void forget_traversal(lph_ctx *ctx, lua_State *L) {
   lua_pop(L, 1);
 }
 
-static int first_key(lua_State *L) {
+static int first_key(lua_State *L, ordering *o) {
   enum { BEST = PREVIOUS, BEST_TEXT, KEY };
   key best = {0};
-  bool is_found = false;
+  bool is_found = false, is_by_address = false;
   lua_settop(L, KEY);
   while (lua_next(L, SOURCE)) {
-    key k = describe(L, KEY);
+    key k = describe(L, o, KEY);
+    bool is_tie = k.object && is_found && is_ordered_by_address(&k, &best);
+    if (is_tie) is_by_address = true;
     if (!is_found || compare(&k, &best) < 0) {
+      is_by_address = is_tie;
       best = k;
       is_found = true;
       lua_copy(L, KEY, BEST);
@@ -239,6 +377,7 @@ static int first_key(lua_State *L) {
   }
   lua_settop(L, BEST);
   if (!is_found) return 1;
+  if (is_by_address) warn_of_addresses(L, o);
   lua_pushvalue(L, BEST);
   lua_rawget(L, SOURCE);
   return 2;
@@ -259,14 +398,14 @@ static bool seek(traversal *t, const key *k) {
   return low > 0 && compare(&t->keys[low - 1], k) == 0;
 }
 
-static int following_key(lph_ctx *ctx, lua_State *L) {
-  push_cursors(ctx, L);
-  key previous = describe(L, PREVIOUS);
+static int following_key(lua_State *L, ordering *o) {
+  push_cursors(o->ctx, L);
+  key previous = describe(L, o, PREVIOUS);
   lua_pushvalue(L, SOURCE);
   lua_rawget(L, CURSORS);
   traversal *t = lua_touserdata(L, -1);
   if (!t || !seek(t, &previous)) {
-    t = push_traversal(L);
+    t = push_traversal(L, o);
     lua_insert(L, -2);
     lua_setiuservalue(L, -2, 1);
     lua_pushvalue(L, SOURCE);
@@ -276,7 +415,7 @@ static int following_key(lph_ctx *ctx, lua_State *L) {
   }
   lua_getiuservalue(L, -1, 1);
   if (advance(L, t, SOURCE, lua_gettop(L))) return 2;
-  forget_traversal(ctx, L);
+  forget_traversal(o->ctx, L);
   lua_pushnil(L);
   return 1;
 }
@@ -295,9 +434,10 @@ static int next(lua_State *L) {
   if (!lph_is_ordered(ctx)) return unordered_next(L);
   luaL_checktype(L, SOURCE, LUA_TTABLE);
   lua_settop(L, PREVIOUS);
-  if (!lua_isnil(L, PREVIOUS)) return following_key(ctx, L);
+  ordering o = {.ctx = ctx, .keeps_digests = true};
+  if (!lua_isnil(L, PREVIOUS)) return following_key(L, &o);
   forget_traversal(ctx, L);
-  return first_key(L);
+  return first_key(L, &o);
 }
 
 /* ---- Installation */
@@ -320,6 +460,14 @@ static int begin_reader(lua_State *L) {
   if (!lp) return luaL_error(L, "the caller is no process");
   if (!lph_foreign(ctx, lp)) return lph_raise(L, PH_ENOMEM, NULL);
   lp->is_reader = ctx->has_once = true;
+  return 0;
+}
+
+/* set_key_order(decide, warn) */
+static int set_key_order(lua_State *L) {
+  lua_settop(L, 2);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &warn_key);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &decide_key);
   return 0;
 }
 
@@ -354,11 +502,10 @@ static void replace_next(lph_ctx *ctx, lua_State *L, int globals) {
 }
 
 void lph_pairs_open(lph_ctx *ctx, lua_State *L) {
-  static const luaL_Reg functions[] = {{"once_begin_order", begin_order},
-                                       {"once_begin_reader", begin_reader},
-                                       {"once_has_old_rules", has_old_rules},
-                                       {"unordered_next", unordered_next},
-                                       {NULL, NULL}};
+  static const luaL_Reg functions[] = {
+      {"once_begin_order", begin_order},     {"once_begin_reader", begin_reader},
+      {"once_has_old_rules", has_old_rules}, {"once_set_key_order", set_key_order},
+      {"unordered_next", unordered_next},    {NULL, NULL}};
   luaL_checkstack(L, 8, NULL);
   lph_setfuncs(ctx, L, functions);
   lua_pushglobaltable(L);

@@ -85,6 +85,16 @@ local function recall(self, run, number, key, make)
   return read(run, number, key) or write(self, run, number, key, make())
 end
 
+--- A note on the run's message, which the first request for it makes.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param key string
+---@param make fun(self: phub.once.instance, run: phub.once.run): any
+---@return any
+function notes.of_message(self, run, key, make)
+  return read(run, nil, key) or write(self, run, nil, key, make(self, run))
+end
+
 --- A note on the run's latest call or step, or on its message.
 ---@param run phub.once.run
 ---@param key string
