@@ -64,6 +64,18 @@ static inline uint64_t te_stride(void) {
   return te_slower() > 3 ? 7 : 1;
 }
 
+/* The size of a test. PHUB_SPEC_FULL=1 selects the long form. */
+static inline uint64_t te_size(uint64_t usual, uint64_t long_form) {
+  return getenv("PHUB_SPEC_FULL") ? long_form : usual;
+}
+
+/* How many of its seeds a test plays: a fifth, or all in the long form. Under valgrind te_stride
+ * chooses among all of them. Not for a loop whose seed selects scenarios that a fifth would miss,
+ * that must reach a rare case, or that has a seed which once failed. */
+static inline uint64_t te_seeds(uint64_t all) {
+  return te_stride() > 1 ? all : te_size((all + 4) / 5, all);
+}
+
 /* splitmix64 */
 static inline uint64_t te_random64(te *t) {
   uint64_t z = (t->seed += UINT64_C(0x9e3779b97f4a7c15));

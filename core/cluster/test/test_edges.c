@@ -100,7 +100,7 @@ static void forget(model *m, int i, bool renew) {
 
 static void links_are_those_that_were_said(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
+  for (uint64_t seed = 1; seed <= te_seeds(20); seed += te_stride()) {
     model *m = calloc(1, sizeof *m);
     sim_world(&m->s, seed, 2);
     m->c = m->s.n[0].c;

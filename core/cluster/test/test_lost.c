@@ -265,7 +265,7 @@ static void something(town *x) {
 /* Whoever came has met one that knew n0, or was told of it: so all find it at last. */
 static void all_find_who_stays(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 150; seed++) {
+  for (uint64_t seed = 0; seed < te_seeds(150); seed++) {
     town x = {.names = 0};
     sim_world(&x.s, seed, HOSTS);
     for (int i = 0; i < 60; i++) something(&x);

@@ -185,7 +185,7 @@ static void views_become_the_components(void **state) {
   (void)state;
   const char *from = getenv("ROUTES_SEED"), *seeds = getenv("ROUTES_SEEDS");
   uint64_t first = from ? strtoull(from, NULL, 10) : 0;
-  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_slower() > 3 ? 20 : 500;
+  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_slower() > 3 ? 20 : te_seeds(500);
   for (uint64_t seed = first; seed < first + count; seed++) {
     if (seeds) fprintf(stderr, "seed %d\n", (int)seed);
     run_chaos(seed);
@@ -237,22 +237,22 @@ static uint64_t bytes_out(sim *s) {
   return sum;
 }
 
-static void hundred_nodes(void **state) {
+static void many_nodes_send_little(void **state) {
   (void)state;
-  enum { NODES = 100 };
+  int nodes = (int)te_size(40, 100);
   static sim s;
   sim_init(&s, 17);
-  for (int i = 0; i < NODES; i++) sim_add(&s);
-  for (int i = 1; i < NODES; i++) sim_join(&s, i, (i - 1) / 2);
+  for (int i = 0; i < nodes; i++) sim_add(&s);
+  for (int i = 1; i < nodes; i++) sim_join(&s, i, (i - 1) / 2);
   assert_true(sim_until(&s, sim_mesh, 30000));
   sim_ms(&s, 5000);
-  print_message("%d nodes: %.0f KB a node sent until meshed, %.1f KB of memory a node\n", NODES,
-                (double)bytes_out(&s) / NODES / 1000, (double)s.n[50].te.bytes / 1000);
+  print_message("%d nodes: %.0f KB a node sent until meshed, %.1f KB of memory a node\n", nodes,
+                (double)bytes_out(&s) / nodes / 1000, (double)s.n[nodes / 2].te.bytes / 1000);
   uint64_t before = bytes_out(&s);
   sim_ms(&s, 10000);
-  uint64_t rest = (bytes_out(&s) - before) / NODES / 10;
-  print_message("at rest: %d bytes/s a node, %.1f a link\n", (int)rest, (double)rest / (NODES - 1));
-  assert_true(rest < 30 * NODES);
+  uint64_t rest = (bytes_out(&s) - before) / (uint64_t)nodes / 10;
+  print_message("at rest: %d bytes/s a node, %.1f a link\n", (int)rest, (double)rest / (nodes - 1));
+  assert_true(rest < 30 * (uint64_t)nodes);
   before = bytes_out(&s);
   int late = sim_add(&s);
   sim_join(&s, late, 7);
@@ -260,25 +260,25 @@ static void hundred_nodes(void **state) {
   sim_ms(&s, 500);
   double joined = (double)(bytes_out(&s) - before);
   print_message("one joins: %.1f KB a node, of these the new one %.1f KB\n",
-                joined / (NODES + 1) / 1000, (double)s.n[late].c->stats.bytes_out / 1000);
-  assert_true(joined / (NODES + 1) < 40 * 1000);
+                joined / (nodes + 1) / 1000, (double)s.n[late].c->stats.bytes_out / 1000);
+  assert_true(joined / (nodes + 1) < 400 * nodes);
   sim_ms(&s, 3000);
   uint64_t at = ph_memnet_now(s.net);
   sim_crash(&s, 3);
   before = bytes_out(&s);
-  for (int i = 0; i < 1000 && sim_ups(&s, 0) == NODES; i++)
+  for (int i = 0; i < 1000 && sim_ups(&s, 0) == nodes; i++)
     ph_memnet_advance(s.net, ph_memnet_now(s.net)), sim_ms(&s, 1);
   sim_ms(&s, 20);
-  for (int i = 0; i <= NODES; i++) {
-    if (s.n[i].c) assert_int_equal(sim_ups(&s, i), NODES - 1);
+  for (int i = 0; i <= nodes; i++) {
+    if (s.n[i].c) assert_int_equal(sim_ups(&s, i), nodes - 1);
   }
   uint64_t last = 0;
-  for (int i = 0; i <= NODES; i++) {
+  for (int i = 0; i <= nodes; i++) {
     const sim_event *e = s.n[i].c ? sim_last(&s, i, PH_EV_NODE_DOWN, "n3@sim") : NULL;
     if (e && e->at > last) last = e->at;
   }
   print_message("one dies: %.1f KB a node, down everywhere after %.2f ms\n",
-                (double)(bytes_out(&s) - before) / NODES / 1000, (double)(last - at) / 1e6);
+                (double)(bytes_out(&s) - before) / nodes / 1000, (double)(last - at) / 1e6);
   sim_end(&s);
 }
 
@@ -382,7 +382,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(views_become_the_components),
       cmocka_unit_test(allocations_fail_on_the_way),
-      cmocka_unit_test(hundred_nodes),
+      cmocka_unit_test(many_nodes_send_little),
       cmocka_unit_test(a_nodes_links_are_a_set),
       cmocka_unit_test(a_change_after_a_missed_one_is_not_taken),
   };

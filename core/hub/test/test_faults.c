@@ -376,7 +376,8 @@ static void one(uint64_t seed, int kinds) {
 
 static void many(int kinds) {
   const char *from = getenv("HUB_SEED"), *n = getenv("HUB_SEEDS"), *only = getenv("HUB_KIND");
-  uint64_t first = from ? strtoull(from, NULL, 10) : 0, count = n ? strtoull(n, NULL, 10) : 15;
+  uint64_t first = from ? strtoull(from, NULL, 10) : 0;
+  uint64_t count = n ? strtoull(n, NULL, 10) : te_seeds(15);
   if (only && atoi(only) != kinds) return;
   for (uint64_t seed = first; seed < first + count; seed += te_stride()) {
     if (n) fprintf(stderr, "kind %d, seed %d\n", kinds, (int)seed);

@@ -352,7 +352,7 @@ static void links_break_and_come_back(void **state) {
 
 static void links_break_while_children_move(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 40; seed++) {
+  for (uint64_t seed = 0; seed < te_seeds(40); seed++) {
     hs *s = hs_world(2000 + seed, 3);
     hs_start_all(s, 0, 0, 300, "ok");
     hs_add(s);
@@ -385,7 +385,7 @@ static void random_faults(void **state) {
   (void)state;
   const char *from_seed = getenv("HUB_SEED"), *seeds = getenv("HUB_SEEDS"); /* to look for more */
   uint64_t first = from_seed ? strtoull(from_seed, NULL, 10) : 0;
-  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : 40;
+  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_seeds(40);
   for (uint64_t seed = first; seed < first + count; seed++) {
     if (seeds) fprintf(stderr, "seed %d\n", (int)seed);
     hs *s = hs_world(1000 + seed, 3);

@@ -294,7 +294,7 @@ static void settle(world *w) {
 
 static void all_know_who_subscribes_after_any_faults(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
+  for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride()) {
     world *w = world_new(seed, NODES, 0);
     te *t = &w->s->te;
     for (int i = 0; i < STEPS; i++) {
@@ -330,7 +330,7 @@ static bool all_have(hs *s, void *arg) {
 static void each_message_arrives_or_is_counted(void **state) {
   (void)state;
   uint64_t missed = 0, heard = 0;
-  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
+  for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride()) {
     world *w = world_new(seed, 3, 10000);
     te *t = &w->s->te;
     for (int i = 0; i < 3 * PROCS; i++) subscribe(w, i / PROCS, i % PROCS, 0, false, 1000);

@@ -51,7 +51,7 @@ static void expect_active(int senders, int instances, uint32_t n) {
 }
 
 static void active_ones_leave(const char *redundancy, int instances) {
-  for (uint64_t seed = 1; seed < 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = ct_new(200 + seed, seed % 4 < 2);
     int leaver = 1 + (int)(seed % 2);
     uint32_t seq = 0;
@@ -178,7 +178,7 @@ static void the_active_one_stays_when_one_is_enough(void **state) {
  */
 static void children_keep_their_state_as_they_get_standbys(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed < 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = ct_new(400 + seed, seed % 2);
     uint32_t seq = 0;
     int right = 0;
@@ -201,7 +201,7 @@ static void children_keep_their_state_as_they_get_standbys(void **state) {
 }
 
 static void refused(bool hot, const char *redundancy, int instances) {
-  for (uint64_t seed = 1; seed < 10; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(9); seed++) {
     hs *s = ct_new(200 + seed, hot);
     uint32_t seq = 0;
     hs_strategy(s, PH_REDUNDANCY, redundancy);
@@ -269,7 +269,7 @@ static void starts_wait(hs *s, bool wait) {
  * is about to take over. What either instance hears counts in the end. */
 static void after_a_crash_one_acts_at_a_time(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed < 10; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(9); seed++) {
     hs *s = ct_new(1000 + seed, true);
     hs_strategy(s, PH_REDUNDANCY, CT_ACTIVE_PASSIVE);
     ct_form(s, 3);

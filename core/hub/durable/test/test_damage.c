@@ -7,6 +7,7 @@
 #include "wire/proto.h"
 
 enum { NODES = 3, ROUNDS = 12, SEEDS = 40, KEPT = 64, FRAME_MOST = 1024 };
+enum { SETUPS = 16 }; /* which the low bits of a seed select */
 
 typedef struct frame {
   size_t len;
@@ -115,7 +116,8 @@ static void run(uint64_t seed) {
 
 static void damaged_messages_crash_no_node(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) run(seed);
+  uint64_t seeds = te_size(SETUPS, SEEDS);
+  for (uint64_t seed = 1; seed <= seeds; seed += te_stride()) run(seed);
 }
 
 int main(void) {

@@ -55,7 +55,7 @@ static void nodes_that_have_each_founded_a_cluster_end_up_in_one(void **state) {
   (void)state;
   static const char *const quorums[] = {"dynamic_quorum quorum_size=51",
                                         "static_quorum quorum_size=2 startup_confirm=false", NULL};
-  for (uint64_t seed = 1; seed <= 60; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(60); seed++) {
     hs *s = hs_new(seed);
     uint64_t draw = ph_hash64(seed);
     int nodes = 3 + (int)(draw % 5);

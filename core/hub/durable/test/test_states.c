@@ -16,7 +16,7 @@ static size_t copies_at(const hs *s, int node) {
 
 static void a_killed_node_takes_no_told_state_along(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(20); seed++) {
     hs *s = world(seed, 3);
     hs_crash(s, 2);
     work(s, 2000);
@@ -41,7 +41,7 @@ static void a_child_that_fails_begins_with_its_state(void **state) {
 
 static void children_move_with_their_state(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(20); seed++) {
     hs *s = world(seed, 2);
     hs_add(s);
     work(s, 2000);

@@ -335,7 +335,8 @@ static uint64_t variable(const char *name, uint64_t normal) {
 static void no_write_is_lost_with_a_zone_despite_slow_disks_and_deploys(void **state) {
   (void)state;
   uint64_t first = variable("PHUB_SPEC_SEED", 1);
-  for (uint64_t seed = first; seed < first + variable("PHUB_ZONE_SEEDS", SEEDS); seed++) {
+  uint64_t count = variable("PHUB_ZONE_SEEDS", te_size(4, SEEDS)); /* one for each layout */
+  for (uint64_t seed = first; seed < first + count; seed++) {
     print_message("seed %llu\n", (unsigned long long)seed);
     lose_a_zone(seed);
   }

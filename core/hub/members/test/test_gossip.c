@@ -36,16 +36,17 @@ static bool apart(hs *s, void *arg) {
 }
 
 static double heal(const char *strategy) {
-  enum { NODES = 12, KIDS = 1500 };
+  enum { NODES = 12 };
+  int kids = (int)te_size(400, 1500);
   hs *s = world(strategy, NODES);
   cut(s, true);
   assert_true(hs_until(s, apart, NULL, 60000));
-  hs_start_all(s, 0, 0, KIDS, "ok");
-  hs_start_all(s, NODES / 2, KIDS, KIDS, "ok");
+  hs_start_all(s, 0, 0, kids, "ok");
+  hs_start_all(s, NODES / 2, kids, kids, "ok");
   hs_ms(s, 2000);
   double before = sent(s, true);
   cut(s, false);
-  hs_rest(s, 2 * KIDS);
+  hs_rest(s, 2 * kids);
   double bytes = sent(s, true) - before;
   hs_free(s);
   return bytes;

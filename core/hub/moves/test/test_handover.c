@@ -5,7 +5,7 @@
 enum { SEEDS = 40, STILL_MS = 20000, SOON_MS = 2000 };
 
 static void a_node_joins(bool hot) {
-  for (uint64_t seed = 1; seed < 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = ct_world(seed, 2, hot);
     uint32_t seq = 0;
     for (; seq < 5; seq++) ct_all_send(s, 2, seq);
@@ -22,7 +22,7 @@ static void a_node_joins(bool hot) {
 }
 
 static void a_node_leaves(bool hot) {
-  for (uint64_t seed = 1; seed < 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = ct_world(100 + seed, 3, hot);
     uint32_t seq = 0;
     for (; seq < 5; seq++) ct_all_send(s, 2, seq);
@@ -124,7 +124,7 @@ static void large_states_close_no_link(void **state) {
 
 /* One of the nodes dies while children move. What moves between others keeps its state. */
 static void a_node_dies(int victim, bool hot) {
-  for (uint64_t seed = 1; seed < 60; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(59); seed++) {
     hs *s = ct_world(400 + seed, 3, hot);
     ct_all_send(s, 1, 0);
     hs_ms(s, 10);
@@ -378,7 +378,7 @@ static void something_happens(hs *s) {
 static void random_moves(void **state) {
   (void)state;
   const char *one = getenv("SEED");
-  uint64_t first = one ? strtoull(one, NULL, 0) : 1, last = one ? first : SEEDS;
+  uint64_t first = one ? strtoull(one, NULL, 0) : 1, last = one ? first : te_seeds(SEEDS);
   for (uint64_t seed = first; seed <= last; seed++) {
     hs *s = ct_world(1000 + seed, 3, seed % 2);
     for (int i = 0; i < 12; i++) something_happens(s);
@@ -443,7 +443,7 @@ static void no_state_is_lost_without_need(void **state) {
   static const char *const redundancy[] = {"singularity", CT_ACTIVE_PASSIVE, CT_EACH_NODE,
                                            CT_ONE_ACTIVE};
   const char *one = getenv("SEED");
-  uint64_t first = one ? strtoull(one, NULL, 0) : 1, last = one ? first : 4 * SEEDS;
+  uint64_t first = one ? strtoull(one, NULL, 0) : 1, last = one ? first : te_seeds(4 * SEEDS);
   for (uint64_t seed = first; seed <= last; seed++) {
     hs *s = ct_new(5000 + seed, seed % 8 < 4);
     hs_strategy(s, PH_REDUNDANCY, redundancy[seed % 4]);

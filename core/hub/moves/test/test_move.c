@@ -169,7 +169,7 @@ static void kill(hs *s, int most) { /* on each node */
 /* The messages are in its mailbox, or on their way to it. */
 static void nothing_is_lost_with_a_process_that_is_killed(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed < 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = world(400 + seed, 3);
     uint32_t seq = 0;
     for (int a = 0; a < 3; a++)
@@ -188,7 +188,7 @@ static void nothing_is_lost_with_a_process_that_is_killed(void **state) {
 /* Each active instance fails before it has read anything, up to five times. */
 static void a_standby_that_takes_over_keeps_the_order(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed < 10; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(9); seed++) {
     hs *s = hs_new(1000 + seed);
     uint32_t seq = 0;
     hs_strategy(s, PH_REDUNDANCY, "replication replication_model=active_passive");
@@ -210,7 +210,7 @@ static void a_standby_that_takes_over_keeps_the_order(void **state) {
 /* All instances work. Those of one node fail, and messages go to others. */
 static void each_instance_hears_messages_in_their_order(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed < 10; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(9); seed++) {
     hs *s = hs_new(1000 + seed);
     hs_strategy(s, PH_REDUNDANCY, "replication");
     add_nodes(s, 3);
@@ -232,7 +232,7 @@ static void each_instance_hears_messages_in_their_order(void **state) {
 
 static void a_leaver_takes_nothing_with_it(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed < 20; seed++) {
+  for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = world(100 + seed, 3);
     uint32_t seq = 0;
     for (; seq < 5; seq++) all_send(s, 2, seq);
@@ -320,7 +320,7 @@ static void messages_wait_while_the_only_place_is_away(void **state) {
 static void a_child_with_a_new_spec_reads_what_the_old_one_has_not(void **state) {
   (void)state;
   char specs[KIDS + 1] = "";
-  for (uint64_t seed = 0; seed < 20; seed++) {
+  for (uint64_t seed = 0; seed < te_seeds(20); seed++) {
     hs *s = nodes_only(500 + seed, 3);
     uint32_t seq = 0;
     if (seed % 2) s->n[1].lacks = s->n[2].lacks = HS_KIND('l');
@@ -347,7 +347,7 @@ static void a_child_with_a_new_spec_reads_what_the_old_one_has_not(void **state)
 static void a_new_spec_for_children_that_wait_keeps_the_order(void **state) {
   (void)state;
   char specs[KIDS + 1] = "";
-  for (uint64_t seed = 0; seed < 10; seed++) {
+  for (uint64_t seed = 0; seed < te_seeds(10); seed++) {
     hs *s = nodes_only(1000 + seed, 3);
     uint32_t seq = 0;
     ph_memnet_delay(s->net, 0, 2, 5000, 5000);
@@ -560,7 +560,7 @@ static bool run_elsewhere(hs *s, void *arg) {
  * got for them before is older than what these hear now. */
 static void without_a_quorum_the_order_holds(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 10; seed++) {
+  for (uint64_t seed = 0; seed < te_seeds(10); seed++) {
     hs *s = hs_new(700 + seed);
     uint32_t seq = 0;
     hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");

@@ -514,32 +514,31 @@ static void a_leaver_without_time_kills_no_children(void **state) {
   hs_free(s);
 }
 
-static bool many_move(hs *s, void *arg) {
-  (void)arg;
-  return s->n[0].hub->moves.count >= 1000;
+static bool many_move(hs *s, void *children) {
+  return s->n[0].hub->moves.count >= (size_t) * (int *)children / 15;
 }
 
 /* They are about to go to a new node when another one crashes. Nobody may start them elsewhere as
  * long as that one may have leases. */
 static void children_stop_only_once_others_may_start_them(void **state) {
-  enum { MANY = 15000 };
+  int many = (int)te_size(3000, 15000);
   (void)state;
   hs *s = hs_new(9);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
   while (s->count < 3) hs_add(s);
   assert_true(hs_until(s, sides_all_may_run, NULL, 60000));
-  hs_start_all(s, 0, 0, MANY, "ok");
+  hs_start_all(s, 0, 0, many, "ok");
   hs_ms(s, 20000);
-  int here = hs_live_on(s, 0, MANY);
+  int here = hs_live_on(s, 0, many);
   hs_add(s);
-  assert_true(hs_until(s, many_move, NULL, 20000));
+  assert_true(hs_until(s, many_move, &many, 20000));
   hs_crash(s, 1);
   for (int i = 0; i < 50; i++) {
     hs_ms(s, 100);
-    assert_int_equal(hs_live_on(s, 0, MANY), here);
+    assert_int_equal(hs_live_on(s, 0, many), here);
   }
-  hs_rest(s, MANY);
-  assert_true(hs_live_on(s, 3, MANY) > MANY / 4);
+  hs_rest(s, many);
+  assert_true(hs_live_on(s, 3, many) > many / 4);
   hs_free(s);
 }
 

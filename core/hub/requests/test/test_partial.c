@@ -64,7 +64,7 @@ static void random_pairs(void **state) {
   (void)state;
   const char *from_seed = getenv("HUB_SEED"), *seeds = getenv("HUB_SEEDS");
   uint64_t first = from_seed ? strtoull(from_seed, NULL, 10) : 0;
-  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : 40, before = hs_options.timeout;
+  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_seeds(40), before = hs_options.timeout;
   hs_options.timeout = patient;
   for (uint64_t seed = first; seed < first + count; seed += te_stride()) {
     if (seeds) fprintf(stderr, "seed %d\n", (int)seed);
