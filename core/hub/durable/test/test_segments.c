@@ -592,7 +592,7 @@ static void play_history(int number) {
   int nodes = number & 1 ? 5 : 3, oldest = FIRST, newest = LAST + 1;
   const char *quorum = nodes == 5 ? SC_THREE_OF_FIVE : SC_TWO_OF_THREE;
   sc *s = begin_large(nodes, number & 4 ? SC_NO_QUORUM : quorum, number & 2);
-  for (int round = 0; round < 8; round++) {
+  for (uint64_t round = 0; round < te_size(3, 8); round++) {
     int node = (int)te_below(&s->w->te, (uint64_t)nodes);
     const char name[] = {(char)('0' + node), 0};
     change(s, find_owner(s, nodes), oldest, oldest + 39, false);
