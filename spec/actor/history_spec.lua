@@ -3,9 +3,11 @@
 -- PHUB_SPEC_SEEDS=n: the number of runs with faults for each storage, from PHUB_SPEC_SEED on.
 local actor = require "phub.actor"
 local phub = require "phub"
+local size = require "spec.support.size"
 local testing = require "phub.testing"
 
-local SEEDS, FIRST = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 2, require "spec.support.seed"
+local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or size(1, 2)
+local FIRST = require "spec.support.seed"
 local APP, HOUR = "spec/support/observed.lua", 3600000
 
 local function call(node, id, method, ...)

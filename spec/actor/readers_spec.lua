@@ -5,9 +5,10 @@ local actor = require "phub.actor"
 local core = require "phub.core"
 local folders = require "spec.support.folders"
 local phub = require "phub"
+local size = require "spec.support.size"
 local testing = require "phub.testing"
 
-local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 20 or 2
+local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or size(1, 20)
 local FIRST = require "spec.support.seed"
 local FRONT = 4
 
@@ -60,7 +61,7 @@ local function declare_counter(name, options)
   function Counter.spin() while true do end end -- luacheck: ignore 542
 end
 
-local function serve(storage, size)
+local function serve(storage, nodes)
   declare_counter("counter", {})
   declare_counter("ledger", { rows = { log = {} } })
   declare_counter("account", { created_by = { "open" } })
@@ -77,7 +78,7 @@ local function serve(storage, size)
   end
   local number = tonumber(phub.node.self():match "%d+")
   local own = number ~= FRONT and storage .. "/" .. number or nil
-  actor.start { cluster_size = size, runs_children = number ~= FRONT, storage = storage:find "^postgresql:" and
+  actor.start { cluster_size = nodes, runs_children = number ~= FRONT, storage = storage:find "^postgresql:" and
     storage or own }
 end
 

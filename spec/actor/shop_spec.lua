@@ -7,12 +7,13 @@ local books = require "examples.shop.books"
 local folders = require "spec.support.folders"
 local invariants = require "spec.support.invariants"
 local phub = require "phub"
+local size = require "spec.support.size"
 local testing = require "phub.testing"
 
 assert(loadfile("examples/shop/shop_spec.lua", "t", _ENV))() -- `make test` does not search that folder
 
 local FIRST = require "spec.support.seed"
-local SEEDS = tonumber(os.getenv "SHOP_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 20 or 2
+local SEEDS = tonumber(os.getenv "SHOP_SEEDS") or size(1, 20)
 local VISITS, HOLD_MS, FRONT = 20, 30000, 4 -- visits in each of two rounds
 
 -- The next release keeps a wallet's balance in another field.

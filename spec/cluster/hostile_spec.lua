@@ -10,6 +10,7 @@ local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local hostile = require "spec.support.hostile"
 local os_process = require "spec.support.os_process"
+local size = require "spec.support.size"
 local values = require "spec.support.values"
 local SLOWER = require "spec.support.slower"
 
@@ -24,7 +25,7 @@ local SOON_MS = 100
 local RETURNS = 6 * SLOWER * 1024 * KIB -- what the allocator may keep of what was given back
 -- TSan keeps words of its own for each in use, ASan what was freed last
 local SHADOW = ({ thread = 6, address = 2 })[os.getenv "SAN"] or 1
-local FLOOD_MS = FULL and 3000 or 500
+local FLOOD_MS = size(200, 3000)
 
 local ECHO = [[
   local echo = {}
@@ -159,7 +160,7 @@ describe("under attack a node", function()
 
   it("holds at most 16 KiB for each stranger, and gives it back", function()
     local before = memory()
-    for _ = 1, 3 do
+    for _ = 1, size(1, 3) do
       local p = enemy("full", { connections = UNPROVEN })
       p:expect("^ready$", 20000)
       local most = before + UNPROVEN * EACH + RETURNS
@@ -304,7 +305,7 @@ describe("under attack a node", function()
   end)
 
   it("outlives a peer that contradicts itself", function()
-    local r = result(enemy("contradict", { ms = FULL and 10000 or 3000 }))
+    local r = result(enemy("contradict", { ms = size(1500, 10000) }))
     assert.is_true(r.rounds > 5, values.line(r))
     answered "meanwhile"
     works()

@@ -4,9 +4,10 @@
 local cluster = require "spec.support.cluster"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
+local size = require "spec.support.size"
 local SLOWER = require "spec.support.slower"
 
-local SLEEPERS = tonumber(os.getenv "PHUB_SPEC_SLEEPERS") or 1500
+local SLEEPERS = tonumber(os.getenv "PHUB_SPEC_SLEEPERS") or size(500, 1500)
 local ACTIVE = math.max(50, SLEEPERS // 100)
 local CLIENTS = math.max(2, ACTIVE // 100)
 local LONG_MS = math.max(60000, 3 * SLEEPERS) * SLOWER

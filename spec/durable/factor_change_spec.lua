@@ -1,6 +1,7 @@
 -- A rolling restart that changes the replication factor keeps all states, also those that are on the move.
 local testing = require "phub.testing"
 local phub = require "phub"
+local size = require "spec.support.size"
 
 local FIRST_SEED = require "spec.support.seed"
 local CHILDREN = 20
@@ -41,7 +42,7 @@ local function increment_all(count)
   return sum
 end
 
-for seed = FIRST_SEED, FIRST_SEED + 7 do
+for seed = FIRST_SEED, FIRST_SEED + size(2, 8) - 1 do
   for _, migration in ipairs { "hot_swap", "cold_swap" } do
     for init_ms, keeps in pairs { [20000] = true, [100000] = false } do
       it(("with seed %d, %s waits a limited time for starts of %d ms"):format(seed, migration, init_ms), function()

@@ -1,6 +1,7 @@
 -- Handed-over states survive a heal or a stop that meets other changes.
 local testing = require "phub.testing"
 local phub = require "phub"
+local size = require "spec.support.size"
 
 local FIRST_SEED = require "spec.support.seed"
 
@@ -87,7 +88,7 @@ local function new_cluster(seed, nodes, replicas, is_custom)
   return cluster
 end
 
-for seed = FIRST_SEED, FIRST_SEED + 4 do
+for seed = FIRST_SEED, FIRST_SEED + size(2, 5) - 1 do
   describe("with seed " .. seed .. ",", function()
     for _, replicas in ipairs { 1, 3 } do
       for _, refused in ipairs { "no", "new" } do

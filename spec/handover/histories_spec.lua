@@ -2,10 +2,11 @@
 -- The only exceptions are the limits of "When a move fails" in doc/hubs/moving.md, and the log must name each.
 local draw_plan = require "spec.handover.plan"
 local run_history = require "spec.handover.history"
+local size = require "spec.support.size"
 local testing = require "phub.testing"
 
 local FIRST_SEED = require "spec.support.seed"
-local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 500 or 42
+local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or size(18, 500) -- a multiple of the paces
 
 -- The outages are too short for the limit of a minute of refusals.
 local function has_reached_limit(plan, log, id)

@@ -1,12 +1,14 @@
+-- extra: thousands of keyed calls in each test
 -- Sealed idempotency keys (doc/dev/keys.md), on simulated nodes.
 local folders = require "spec.support.folders"
 local operated = require "spec.support.operated"
 local phub = require "phub"
+local size = require "spec.support.size"
 local testing = require "phub.testing"
 local tickets = require "spec.support.tickets"
 
 local SEED = require "spec.support.seed"
-local LIFETIME, KEYS = 600000, 1000
+local LIFETIME, KEYS = 600000, size(400, 1000) -- a segment has 64 keys or more
 
 local function total(cluster, metric)
   local sum = 0
@@ -82,7 +84,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
     it("keep up with replies that each fill a segment", function()
       local cluster <close> = start(storage)
       local padding = 70000
-      for i = 1, 100 do sell(cluster[1], i, i, { padding = padding }) end
+      for i = 1, size(40, 100) do sell(cluster[1], i, i, { padding = padding }) end
       cluster:sleep(2000)
       local held = total(cluster, "key_memory_bytes") / (padding * copies)
       assert.is_true(held < 4, held)
@@ -175,7 +177,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       end
       assert.equal(1, node:run(most_reads))
       node:run(function()
-        for _ = 1, 2 do tickets.sell_range("b", 1, KEYS, large) end
+        for _ = 1, 2 do tickets.sell_range("b", 1, 1000, large) end
       end)
       assert.equal(1, node:run(most_reads))
       check(node, replies) -- the 6 MB of booth:b have displaced them
@@ -210,7 +212,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
     end)
 
     it("agree with a model under random calls, lifetimes and faults", function()
-      for seed = SEED, SEED + 2 do
+      for seed = SEED, SEED + size(1, 3) - 1 do
         math.randomseed(seed)
         local cluster <close> = start(storage, { seed = seed, least_keys = math.random(4), sleep_after = 5000 })
         local known = {}

@@ -9,6 +9,7 @@ local gen_server = require "phub.gen_server"
 local cluster = require "spec.support.cluster"
 local os_process = require "spec.support.os_process"
 local inside = require "spec.support.inside"
+local size = require "spec.support.size"
 
 -- A thread under TSan takes signals only where it calls libc: there the loops allocate.
 local TSAN = os.getenv "SAN" == "thread"
@@ -20,6 +21,7 @@ local forever = TSAN and function() while true do local _ = {} end end
 local SOON = TSAN and 3000 or 500
 -- Only ends a test that hangs: a few seconds of CPU time can take that long on a busy machine.
 local HANGS = 120000
+local UNYIELDABLE_MS = TSAN and 1000 or size(400, 1000)
 
 local function cpu_ms() return os.clock() * 1000 end
 
@@ -84,7 +86,7 @@ end
 local function ends(fn)
   local reason, ms = outcome(fn)
   assert.equal("unyieldable", reason)
-  assert(ms > 900, ("it had only %.0f ms"):format(ms))
+  assert(ms > 0.9 * UNYIELDABLE_MS, ("it had only %.0f ms"):format(ms))
   assert(ms < 15000, ("it took %.0f ms"):format(ms))
 end
 
@@ -326,7 +328,7 @@ describe("preemption", function()
   describe("where Lua cannot yield", function()
     lazy_setup(function()
       assert(phub.node.start {
-        name = "preempt-" .. require "luv".os_getpid() .. "@127.0.0.1", unyieldable_timeout = 1000,
+        name = "preempt-" .. require "luv".os_getpid() .. "@127.0.0.1", unyieldable_timeout = UNYIELDABLE_MS,
       })
     end)
     lazy_teardown(phub.node.stop)
@@ -379,7 +381,7 @@ describe("preemption", function()
     it("lets pass what takes less, however often", inside(function()
       local t = ticker()
       local reason = outcome(function()
-        local list, stop = {}, os.clock() + 2.5
+        local list, stop = {}, os.clock() + 2.5 * UNYIELDABLE_MS / 1000
         repeat
           for i = 1, 10000 do list[i] = i * 7919 % 10007 end
           table.sort(list, function(a, b)
@@ -389,7 +391,7 @@ describe("preemption", function()
         until os.clock() > stop
       end)
       assert.equal("normal", reason)
-      assert(t.beats() > 2) -- each stretch may take half a second before it is told from the next
+      assert(t.beats() > 2) -- each stretch may take half the timeout before it is told from the next
       t.stop()
     end))
 
@@ -417,7 +419,7 @@ describe("preemption", function()
       process.kill(pid, "kill")
       assert.same({ "DOWN", ref, pid, "killed" }, process.receive(HANGS))
       assert.same({ "inner", "middle", "outer" }, order)
-      assert(process.now() - start > 900)
+      assert(process.now() - start > 0.9 * UNYIELDABLE_MS)
     end))
   end)
 
