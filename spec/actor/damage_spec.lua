@@ -1,3 +1,4 @@
+-- extra: many simulated repairs
 -- Chosen kinds of damage in the files of actors. damage_histories_spec.lua has random ones.
 local uv = require "luv"
 local damaged = require "spec.support.damaged"

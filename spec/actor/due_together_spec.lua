@@ -1,3 +1,4 @@
+-- extra: hundreds of actors in each test
 -- Timers that are due together leave room for calls. Simulated code takes no time, so the tests count instead: how many
 -- timers run within the time of one commit is what a call would have to wait for.
 local actor = require "phub.actor"

@@ -1,3 +1,4 @@
+-- extra: needs a backlog of 60 MB
 -- Requests for sleepers whose copies are being made in the background, on a slow network.
 local actor = require "phub.actor"
 local phub = require "phub"

@@ -1,3 +1,4 @@
+-- extra: hundreds of simulated deploys
 -- Random numbers across restarts and deploys. task_edits_spec.lua generates more such edits.
 local begin = require "spec.support.deployed_task".begin
 local checked = require "spec.support.checked"

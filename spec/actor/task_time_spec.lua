@@ -1,3 +1,4 @@
+-- extra: hundreds of simulated deploys
 -- Due times and readings of the time across restarts and deploys. task_edits_spec.lua generates more such edits.
 local begin = require "spec.support.deployed_task".begin
 

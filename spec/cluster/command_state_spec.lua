@@ -1,3 +1,4 @@
+-- extra: converts large states
 -- `phub state get`, `set` and `export`.
 local cluster = require "spec.support.cluster"
 local os_process = require "spec.support.os_process"

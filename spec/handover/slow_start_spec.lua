@@ -1,3 +1,4 @@
+-- extra: over a hundred simulated clusters
 -- A state that waits for a slow start survives further joins and graceful stops, and keeps the active role.
 local testing = require "phub.testing"
 local phub = require "phub"

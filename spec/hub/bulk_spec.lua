@@ -1,3 +1,5 @@
+-- extra: needs lists that take several time slices
+-- measures: the turns of other processes
 -- skip: valgrind (too slow there)
 -- Calls about many children are done in pieces, between which other processes run.
 -- timeout: 300

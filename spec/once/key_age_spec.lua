@@ -1,3 +1,4 @@
+-- extra: many simulated outages and deploys
 -- A key ages only while its actor could have been served (doc/dev/uptime.md).
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"

@@ -1,3 +1,4 @@
+-- extra: runs whole simulations
 -- timeout: 400
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
