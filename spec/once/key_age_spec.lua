@@ -105,6 +105,16 @@ local FAULTS = {
     set_rows(c, "healthy")
     c:sleep(LIFETIME // 2)
   end, spares = 2 },
+  ["an unreadable row during a failover"] = { only = "PostgreSQL", function(c)
+    local holder = c[1]:run(function() return require "phub.core".get_pid("actors", "waker:1").node end)
+    local node = c[tonumber(holder:match "%d+")]
+    c.database:set_row("waker:1", "unreadable")
+    node:kill()
+    c:sleep(LIFETIME)
+    c.database:set_row("waker:1", "healthy")
+    c:sleep(LIFETIME // 2)
+    node:start()
+  end, spares = 1 },
   ["a deploy that cannot start their actors"] = { function(c)
     c:deploy(write(with_migration "error"))
     c:sleep(2 * LIFETIME)

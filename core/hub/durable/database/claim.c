@@ -275,6 +275,7 @@ static void loaded(ph_hub *h, claim *c, int err) {
   const ph_intent *in = intent_of(c);
   bool exists = c->found.spec != NULL,
        matches = in && exists && ph__found_is(h, c->handle->row, &c->found, in);
+  if (err && ph_hub_row_problem(h, c->query.op.id)) c->handle->was_held_up = true;
   if (!err && exists && in && !matches) err = ph__found_start(h, c->handle->row, &c->found);
   if (err)
     retry(h, c);
