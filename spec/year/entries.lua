@@ -7,13 +7,15 @@
 ---@field declare? fun(app: year.application)  on each node: the methods and types that it needs
 ---@field configure? fun(settings: year.settings, random: phub.testing.random)  adapts the lives that enable it
 ---@field storage? year.storage  it needs this one
----@field rarity? integer  one life in so many enables it; default 2
+---@field rarity? number  one life in so many enables it; default 2
 ---@field is_exclusive? boolean  it waits for the end of all faults, and later events wait for it
 ---@field takes_nodes? boolean  of an incident: it takes down the nodes of its parameter `nodes`
 ---@field has_only_actors? boolean  it uses no task or other hidden child, so the loss of one is no excuse
 ---@field followed_by? string  the name of an incident that should often follow its events
 ---@field passes? integer  about how often its events reach `app.pass`, where faults are aimed; default 1
----@field loses_replies? boolean  in each event, a node fails once another has passed "ID received" for its "ID sent"
+---@field aim_rarity? integer  a fault is aimed at one in so many of its events; by default the life decides
+---@field aims_at? string  a pattern: only passes with such an id are counted
+---@field loses_replies? boolean  the fault hits a node once another has passed "ID received" for its "ID sent"
 
 local entries = { all = {}, named = {} }
 
@@ -32,7 +34,7 @@ end
 
 entries.activities = collect("activities", {
   "calls", "relays", "keys", "data", "rows", "watches", "timers", "tasks", "code", "edits", "migrations", "sql",
-  "reads", "erasure", "streams",
+  "reads", "erasure", "streams", "stalls", "fences",
 })
 entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations", "archives", "handovers" })
 

@@ -157,7 +157,8 @@ local function run(life, plan, is_traced)
   end)
   while true do
     local deadline = site.threads:run()
-    if is_complete then return end
+    local last_event = life.numbered[plan.last_event]
+    if is_complete or last_event and last_event.threads[1].is_over then return end
     assert(deadline < math.huge, "all threads wait for each other")
     site:advance(deadline)
     if is_traced then last = print_news(site, last) end

@@ -7,7 +7,7 @@ local Random = require "phub.testing.random"
 local plan = {}
 
 local MINUTE = 60000
-local EVENTS, LEAST_FREE_EVENTS = 75, 25
+local EVENTS, LEAST_FREE_EVENTS = 72, 25
 local GAPS = { 0, 0, 2, 2, 20, 200, 1000, 5000, 20000 }
 local COLLISION_GAPS = { 0, 2, 20, 100, 400 }
 local EVENTS_PER_COLLISION, AFTER_COLLISION = 11, 3
@@ -50,6 +50,7 @@ local LONGEST_COLLISION_MS = 5 * MINUTE
 ---@class year.plan
 ---@field settings year.settings
 ---@field events year.planned[]
+---@field last_event? integer  the life is cut short at the end of the event with this number
 
 local function draw_settings(random, seed, slot)
   local storage = slot.storage or random:pick { "postgresql", "directories" }
@@ -124,7 +125,7 @@ end
 
 local function add_activity(draft)
   local event, settings = add(draft, draft.next_activity()), draft.settings
-  if event.entry.loses_replies or draft.random:one_in(settings.aim_rarity) then
+  if draft.random:one_in(event.entry.aim_rarity or settings.aim_rarity) then
     event.aim = aimed.draw(draft.random, settings, event.entry.passes or 1)
     table.insert(settings.aimed_at, event.number)
   end

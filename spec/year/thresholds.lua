@@ -15,6 +15,11 @@ local SIZES = {
 ---@param random phub.testing.random
 function thresholds.size(random) return random:around(SIZES) end
 
+--- The ms that a commit usually takes at most.
+---@param settings year.settings
+---@return number
+function thresholds.commit(settings) return 2 * (settings.database_ms or settings.network_ms) + settings.sync_ms end
+
 thresholds.LONGEST_DELAY = 4 * MINUTE
 
 --- The ms of a timer or a sleep.

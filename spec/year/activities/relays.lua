@@ -60,6 +60,7 @@ return {
   {
     name = "relays",
     passes = 4,
+    aim_rarity = 1,
     loses_replies = true,
     declare = declare,
     draw = function(random, settings)
@@ -71,6 +72,7 @@ return {
         local has_begun = event.life.ledger:call(event, given.account, "distribute", name, given.forms[i], given)
         work.await_end(event, has_begun and name, 0, 0)
       end)
+      event.life.ledger:call(event, given.account, "read")
     end,
   },
 }

@@ -1,5 +1,8 @@
 -- Batches of casts, and calls that leave at once. checks/ledger.lua compares the logs of senders and targets.
 local actor = require "phub.actor"
+local thresholds = require "spec.year.thresholds"
+
+local SLOW_CAST_MS = 50
 
 local function sent(id, to) return ("%s to %d"):format(id, to) end
 
@@ -7,7 +10,7 @@ local function received(id) return ("%s from %s"):format(id, actor.name()) end
 
 local function declare_streams(app)
   -- These casts change nothing unless they run after the next one.
-  function app.Account:precede(entry, how)
+  function app.Account:precede(entry, how, pause)
     if table.concat(self.log):find("<" .. entry .. ">", 1, true) then
       self:note(entry .. " impossible: a cast has run after a later one")
     elseif how == "raises" then
@@ -15,18 +18,18 @@ local function declare_streams(app)
     elseif how == "refuses" then
       return self:decline()
     elseif how == "waits" then
-      require "phub.process".sleep(50)
+      require "phub.process".sleep(pause)
     end
   end
 
   function app.Account.decline() return nil, "declined" end
 
-  function app.Account:stream(id, to, manners)
+  function app.Account:stream(id, to, manners, pause)
     local target = app.Account(to, { cast = true })
     for i, how in ipairs(manners) do
       local cast = id .. "." .. i
       self:note(sent(cast, to))
-      target:precede(received(cast), how)
+      target:precede(received(cast), how, pause)
       target:note(received(cast))
     end
     return self.log
@@ -57,17 +60,21 @@ return {
   {
     name = "batches of casts",
     has_only_actors = true,
-    passes = 6,
+    passes = 2,
+    aim_rarity = 2,
+    aims_at = " from ",
     declare = declare_streams,
     draw = function(random, settings)
       local accounts = random:sample(2, settings.accounts)
-      return { from = accounts[1], to = accounts[2], count = random:pick { 1, 2 }, length = random:pick { 2, 4, 12 } }
+      local pause = random:one_in(3) and SLOW_CAST_MS or thresholds.commit(settings) / 5 -- a write waits for another
+      return { from = accounts[1], to = accounts[2], count = random:pick { 1, 2 }, length = random:pick { 2, 4, 12 },
+        pause = pause }
     end,
     run = function(event, given)
       local manners = {}
       for i = 1, given.length do manners[i] = event.random:pick { "reads", "waits", "waits", "refuses", "raises" } end
       event:in_parallel(given.count, function(_, id)
-        event.life.ledger:call(event, given.from, "stream", id, given.to, manners)
+        event.life.ledger:call(event, given.from, "stream", id, given.to, manners, given.pause)
       end)
     end,
   },

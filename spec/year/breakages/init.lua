@@ -46,6 +46,22 @@ breakages.all = {
     entry = "cron with clock steps",
     failure = "the cron job of %S+ has run",
   },
+  {
+    name = "batch_answered_before_commit", -- the sender forgets casts that the target can still lose
+    file = "phub/once/delivery/batches.lua",
+    right = "core.server_reply(caller,",
+    wrong = "core.once_answer(caller,",
+    entry = "stalled commits",
+    failure = "has lost the cast %S+batch",
+  },
+  {
+    name = "cast_passes_fence", -- a task casts to its owner as to any actor
+    file = "phub/actor/calls.lua",
+    right = "if job then return fence.cast(job, message) end",
+    wrong = "",
+    entry = "fences",
+    failure = "cast of an? %a+ has passed the fence",
+  },
 }
 
 --- The source with the bug. Raises if the module has changed so that the breakage does not fit.

@@ -9,21 +9,42 @@ local workspace = require "spec.year.world.workspace"
 local ONLY = (os.getenv "BREAKAGE" or ""):match ".+"
 local PLAYS_ALL = os.getenv "ALL" == "1"
 
-local function has_entry(drawn, name)
+local function find_event(drawn, name)
   for _, event in ipairs(drawn.events) do
-    if event.entry.name == name then return true end
+    if event.entry.name == name then return event.number end
   end
-  return false
+  return nil
+end
+
+local function is_shorter(a, b)
+  if a.last_event == b.last_event then return a.settings.seed < b.settings.seed end
+  return a.last_event < b.last_event
+end
+
+-- Most bugs show in the first event of their entry. So the beginnings of the lives precede the whole lives.
+---@return year.plan[]
+local function list_plans(name)
+  local beginnings, lives = {}, {}
+  for seed = first_seed, first_seed + collisions.LIVES - 1 do
+    local drawn = plan.draw(seed)
+    local number = find_event(drawn, name)
+    if number then
+      table.insert(beginnings, { settings = drawn.settings, events = drawn.events, last_event = number })
+      table.insert(lives, drawn)
+    end
+  end
+  if PLAYS_ALL then return lives end
+  table.sort(beginnings, is_shorter)
+  return table.move(lives, 1, #lives, #beginnings + 1, beginnings)
 end
 
 local function is_found(breakage)
   local folder <close> = workspace.new()
   breakages.plant(breakage, folder.path)
   local finds = 0
-  for seed = first_seed, first_seed + collisions.LIVES - 1 do
-    local drawn = plan.draw(seed)
-    local failure = has_entry(drawn, breakage.entry) and Life.play(drawn, folder.path)
-    if failure then print(("  seed %d: %s"):format(seed, failure.text)) end
+  for _, drawn in ipairs(list_plans(breakage.entry)) do
+    local failure = Life.play(drawn, folder.path)
+    if failure then print(("  seed %d: %s"):format(drawn.settings.seed, failure.text)) end
     if failure and failure.text:find(breakage.failure) then finds = finds + 1 end
     if finds > 0 and not PLAYS_ALL then break end
   end

@@ -62,7 +62,7 @@ end
 
 local function is_registered(id) return require "phub.core".child_lookup("actors", id) ~= nil end
 
--- By the manual, a key ages during a fault of one sleeper that no start meets (doc/hubs/exactly_once.md).
+-- By the manual, a key ages during a fault of one sleeper that no start meets (doc/api/idempotency.md).
 local function may_have_aged(event, wallet)
   local id, node = "wallet:" .. wallet, event.faults:unaffected()[1]
   if not (event.faults:has "hides_sleepers" and event.faults:has_failing_row(id)) then return false end

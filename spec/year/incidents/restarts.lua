@@ -1,21 +1,40 @@
 -- Takes nodes down and brings them back, for the incidents.
-local restarts = {}
+local restarts = { STALL_MS = 2000 } -- long enough for other nodes to replace a slow replica
 
 local RETRY_MS, LONG_WAIT_MS = 5000, 1200000
 
---- False if the node has another fault.
----@param event year.event
----@param how "crash"|"stop"|"pause"
-function restarts.take_down(event, node, how)
-  if not event.faults:begin { subject = node, nodes = { node } } then return false end
-  event.site[how](event.site, node)
-  event.faults:note_change()
-  return true
+---@alias year.how "crash"|"stop"|"pause"|"stall"  a stall ends with a crash
+
+local function is_cut_from_database(faults, node)
+  local fault = faults.active.database
+  return fault ~= nil and fault.nodes ~= nil and fault.nodes[1] == node
 end
 
 local function lacks_database(faults, node)
   local fault = faults.active.database
-  return fault ~= nil and (fault.is_total or fault.nodes ~= nil and fault.nodes[1] == node)
+  return fault ~= nil and fault.is_total or is_cut_from_database(faults, node)
+end
+
+-- An actor's first write still reaches its replica, and later ones wait for that commit. So each account of the event
+-- gets a first write that does not matter.
+local function stall(event, node)
+  event.site:stall(node)
+  for account = 1, event.settings.accounts do
+    local id = "account:" .. account
+    if event.actors[id] then event:spawn(function() event:try(node, id, nil, "touch") end) end
+  end
+  event:sleep(restarts.STALL_MS)
+  event.site:end_stall(node, not is_cut_from_database(event.faults, node))
+end
+
+--- False if the node has another fault.
+---@param event year.event
+---@param how year.how
+function restarts.take_down(event, node, how)
+  if not event.faults:begin { subject = node, nodes = { node } } then return false end
+  if how == "stall" then stall(event, node) else event.site[how](event.site, node) end
+  event.faults:note_change()
+  return true
 end
 
 -- A node may refuse to start only while it cannot use its database.
@@ -39,7 +58,7 @@ end
 
 --- For an activity: takes a node down for so many ms, if that is possible now.
 ---@param event year.event
----@param how "crash"|"stop"|"pause"
+---@param how year.how
 function restarts.interrupt(event, node, how, ms)
   if event.faults.is_reserved or not restarts.take_down(event, node, how) then return end
   event:sleep(ms)

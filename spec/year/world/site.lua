@@ -13,7 +13,7 @@ local REPLIES = "https://replies.test/"
 local POLL_MS, STOP_MS = 50, 120000
 
 ---@class year.host
----@field state "down"|"starting"|"up"|"paused"|"stopping"|"idle"  idle: between two commands
+---@field state "down"|"starting"|"up"|"paused"|"stalled"|"stopping"|"idle"  idle: between two commands
 ---@field ends integer  how often its process has ended
 ---@field installed year.code  for its next start
 ---@field code? year.code  that it runs
@@ -160,6 +160,22 @@ function Site:stop(node)
     self.threads:sleep(POLL_MS)
   end
   self:note_end(node)
+end
+
+--- The node keeps running and sending, but commits nothing any more: its disk hangs, or it cannot reach the database.
+--- Only a crash ends that.
+function Site:stall(node)
+  self.cluster:note("is stalled", node)
+  self.cluster.world:stall_disk(node, true)
+  self.cluster.world:database_link(node, false)
+  self.hosts[node].state = "stalled"
+end
+
+---@param has_database boolean  false if another fault keeps the node from the database
+function Site:end_stall(node, has_database)
+  self.cluster.world:stall_disk(node, false)
+  self.cluster.world:database_link(node, has_database)
+  self:crash(node)
 end
 
 function Site:pause(node)
