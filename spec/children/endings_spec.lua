@@ -51,7 +51,7 @@ local function setup(migration, handover, replicas)
   end
   package.loaded.job = job
   local replication = { replication_factor = replicas, replication_model = "active_passive" }
-  assert(phub.start_link {
+  _G.hub = assert(phub.start_link {
     hub_id = "h",
     migration_strategy = phub.strategy.migration[migration] { handover = handover },
     redundancy_strategy = replicas and phub.strategy.redundancy.replication(replication),
@@ -158,6 +158,22 @@ it("restart_child finds no child that has ended meanwhile", function()
   local home, other = start(cluster, ENDINGS["a server that finishes its callback"])
   home:run(begin_to_end)
   assert.equal("no_child", other:run(function() return select(2, phub.restart_child("h", "job")).code end))
+end)
+
+it("a kill of the hub's process removes only the children that end by themselves", function()
+  local function fate(spec, is_ending)
+    local cluster <close> = new_cluster("cold_swap", false)
+    local home = start(cluster, spec)
+    if is_ending then home:run(begin_to_end, spec.kind) end
+    cluster:sleep(100)
+    home:run(function() phub.process.kill(_G.hub.pid, "kill") end)
+    cluster:sleep(10000)
+    return home:run(node_of_job) == home.name and "runs" or "has ended"
+  end
+  assert.equal("runs", fate { kind = "server", restart = "temporary" })
+  assert.equal("runs", fate { kind = "server", restart = "temporary", how = { traps = true } })
+  assert.equal("runs", fate { kind = "process" })
+  for name, spec in pairs(ENDINGS) do assert.equal("has ended", fate(spec, true), name) end
 end)
 
 it("a supervisor gets requests throughout a hot_swap", function()

@@ -856,8 +856,11 @@ static ph_run hub_run(ph_sys *s, ph_proc *p) {
 }
 
 static void tell_all(const ph_list *children, ph_bytes *reason) {
-  PH_EACH(const ph_child, c, children, list)
-    if (c->proc) ph_parent_ended(c->proc, reason);
+  PH_EACH(ph_child, c, children, list) {
+    if (!c->proc || !c->proc->tied) continue;
+    ph__instance_signalled(c);
+    ph_parent_ended(c->proc, reason);
+  }
 }
 
 static void hub_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
@@ -865,6 +868,7 @@ static void hub_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
   (void)s;
   if (!h) return;
   h->proc = NULL; /* killed from outside: a new one takes its place in the next turn */
+  h->children.killed_pid = p->pid;
   tell_all(&h->children.all, reason);
   tell_all(&h->moves.holding, reason);
   ph__kick(h);

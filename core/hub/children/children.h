@@ -39,7 +39,8 @@ typedef enum ph_instance_stage {
   PH_INSTANCE_NONE,       /* nothing: no process speaks for the child */
   PH_INSTANCE_RUNS,       /* `restart` decides */
   PH_INSTANCE_SIGNALLED,  /* the same, until the process has read the hub's signal */
-  PH_INSTANCE_TERMINATES, /* it has begun to end for good, and the hub cannot undo that */
+  PH_INSTANCE_TERMINATES, /* it has begun to end for good; an error may still change the reason */
+  PH_INSTANCE_HURRIED,    /* the same after the hub's signal, which does not undo that by a kill */
   PH_INSTANCE_COMMITS_END /* the child ends whatever follows, and its replies wait for that */
 } ph_instance_stage;
 
@@ -127,6 +128,7 @@ typedef struct ph_children {
   uint64_t stuck_at;  /* since when starts wait for none of the queue, ns; 0: they do not */
   uint64_t window_at; /* of the supervisor's budget of restarts: it began then, ns, */
   uint32_t restarts;  /* and so many have happened since */
+  ph_pid killed_pid;  /* of the hub's last process that was killed from outside; 0: none */
   /* last.c */
   bool end;                         /* nobody reaches them any more, and they are to end */
   size_t reading;                   /* ph_child.reads */
@@ -239,11 +241,7 @@ void ph__saved_exited(ph_child *c);          /* its process has exited */
 /* Its start is to end through a tombstone, once the child is stopped. PH_ENOMEM */
 int ph__saved_ends(ph_hub *h, ph_child *c, uint64_t cause) PH_MUST_CHECK;
 bool ph__is_ending(const ph_child *c); /* after that */
-/* True if its instance has announced a final end, and no stop has come first. */
-static inline bool ph__awaits_end_commit(const ph_child *c) {
-  return c->stage == PH_INSTANCE_COMMITS_END && !ph__is_ending(c);
-}
-/* True in either case. */
+/* True also if its instance has announced a final end. */
 static inline bool ph__is_about_to_end(const ph_child *c) {
   return c->stage == PH_INSTANCE_COMMITS_END || ph__is_ending(c);
 }

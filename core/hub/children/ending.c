@@ -11,8 +11,9 @@
 static const unsigned transitions[] = {
     [PH_INSTANCE_NONE] = TO(RUNS) | TO(COMMITS_END),
     [PH_INSTANCE_RUNS] = TO(NONE) | TO(SIGNALLED) | TO(TERMINATES) | TO(COMMITS_END),
-    [PH_INSTANCE_SIGNALLED] = TO(NONE) | TO(TERMINATES) | TO(COMMITS_END),
-    [PH_INSTANCE_TERMINATES] = TO(NONE) | TO(COMMITS_END),
+    [PH_INSTANCE_SIGNALLED] = TO(NONE) | TO(HURRIED) | TO(COMMITS_END),
+    [PH_INSTANCE_TERMINATES] = TO(NONE) | TO(HURRIED) | TO(COMMITS_END),
+    [PH_INSTANCE_HURRIED] = TO(NONE) | TO(COMMITS_END),
     [PH_INSTANCE_COMMITS_END] = TO(NONE),
 };
 
@@ -29,7 +30,9 @@ void ph__instance_runs(ph_child *c) {
 }
 
 void ph__instance_signalled(ph_child *c) {
-  if (c->stage == PH_INSTANCE_RUNS && !c->proc->killed) enter(c, PH_INSTANCE_SIGNALLED);
+  if (c->proc->killed) return; /* its exit has another cause */
+  if (c->stage == PH_INSTANCE_RUNS) enter(c, PH_INSTANCE_SIGNALLED);
+  if (c->stage == PH_INSTANCE_TERMINATES) enter(c, PH_INSTANCE_HURRIED);
 }
 
 void ph__instance_handed_over(ph_child *c) {
@@ -41,8 +44,11 @@ void ph__instance_commits_end(ph_child *c) {
 }
 
 static bool has_unread_signal(const ph_child *c) {
-  for (const ph_msg *m = c->proc->mailbox.head; m; m = m->next)
-    if (m->cls == PH_C_EXIT && m->from == c->hub->pid) return true;
+  const ph_hub *h = c->hub;
+  for (const ph_msg *m = c->proc->mailbox.head; m; m = m->next) {
+    bool is_from_hub = m->from == h->pid || m->from == h->children.killed_pid;
+    if (m->cls == PH_C_EXIT && is_from_hub) return true;
+  }
   return false;
 }
 
@@ -56,10 +62,10 @@ static bool is_own_end(const ph_child *c, const ph_bytes *reason) {
 void ph__instance_ending(void *child, const ph_bytes *reason, bool is_final) {
   ph_child *c = child;
   if (ph__is_about_to_end(c) || ph__restarts(c->spec, reason)) return;
-  if (is_final)
-    ph__instance_commits_end(c);
-  else if (is_own_end(c, reason) && !PH_BROKEN(TERMINATES))
-    enter(c, PH_INSTANCE_TERMINATES);
+  if (is_final) ph__instance_commits_end(c);
+  if (!is_own_end(c, reason) || PH_BROKEN(TERMINATES)) return;
+  if (c->stage == PH_INSTANCE_RUNS) enter(c, PH_INSTANCE_TERMINATES);
+  if (c->stage == PH_INSTANCE_SIGNALLED) enter(c, PH_INSTANCE_HURRIED);
 }
 
 /* ---- The exit */
@@ -78,13 +84,13 @@ static bool may_end_start(const ph_child *c) {
 }
 
 static bool has_ended_child(ph_child *c, const ph_bytes *reason) {
-  if (ph__awaits_end_commit(c)) {
+  if (c->stage == PH_INSTANCE_COMMITS_END && !ph__is_ending(c)) {
     if (has_open_register(c) && !ph__is_over(c)) return true;
     ph__saver_release(ph__saver_of(c), PH_EEXIT);
   }
   if (ph__has_sent_state(c) || !may_end_start(c)) return false;
-  bool is_cut_short = c->state == PH_CH_STOPPING && c->proc->killed;
-  return (c->stage == PH_INSTANCE_TERMINATES && is_cut_short) || is_own_end(c, reason);
+  bool is_cut_short = c->stage == PH_INSTANCE_HURRIED && c->proc->killed;
+  return is_cut_short || is_own_end(c, reason);
 }
 
 bool ph__instance_exited(ph_child *c, const ph_bytes *reason) {

@@ -130,13 +130,10 @@ bool ph__owns_state(const ph_move *m) {
   return !is_kept_elsewhere && !is_stopped;
 }
 
-bool ph__has_state_to_move(const ph_hub *h, const ph_child *c) {
-  return ph__has_unsaved_state(h, c) || ph__owns_state(ph__move_of(c));
-}
-
 bool ph__ends_homeless(ph_hub *h, const ph_row *r) {
   if (!ph__is_homeless(h, r)) return false;
-  bool has_state = r->child && ph__has_state_to_move(h, r->child);
+  const ph_child *c = r->child;
+  bool has_state = c && (ph__has_unsaved_state(h, c) || ph__owns_state(ph__move_of(c)));
   return !has_state || !ph__has_stalled_home(h, r);
 }
 

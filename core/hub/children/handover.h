@@ -149,7 +149,6 @@ void ph__state_message(ph_hub *h, const ph_msg *m);
 /* True if the child's process is no gen_server, and has answered with a state that its move has yet
  * to receive. */
 bool ph__has_sent_state(const ph_child *c);
-bool ph__has_state_to_move(const ph_hub *h, const ph_child *c); /* in its process, or captured */
 
 /* ---- loss.c */
 /* True if only a handover would keep the state of the child's process. */

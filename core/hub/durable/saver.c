@@ -92,7 +92,8 @@ static void await_write(ph_saver *s) {
     m->from = last_write(s);
     ph_call_outlives(handle->hub->sys, m->ref);
   }
-  if (ph__awaits_end_commit(s->child) && !s->parting) s->parting = take_unsaved(s);
+  bool awaits_end = s->child->stage == PH_INSTANCE_COMMITS_END && !s->ends;
+  if (awaits_end && !s->parting) s->parting = take_unsaved(s);
   s->unsaved = s->last_reply;
   s->needed = handle->written;
   send_replies(s, handle->committed, 0);

@@ -235,7 +235,11 @@ bool ph__answers_look(ph_hub *h) {
 }
 
 static bool must_pass_state_on(const ph_hub *h, const ph_row *r) {
-  return h->self.leaving && r->child && ph__has_state_to_move(h, r->child) && !PH_BROKEN(NO_ANSWER);
+  const ph_child *c = r->child;
+  if (!h->self.leaving || !c || c->spec->durable || PH_BROKEN(NO_ANSWER)) return false;
+  const ph_move *m = ph__move_of(c);
+  if (m && m->state) return true;
+  return c->proc && c->proc->handover != PH_HANDS_NOTHING && ph__keeps_state(h);
 }
 
 size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
