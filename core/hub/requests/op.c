@@ -51,6 +51,7 @@ ph_op *ph_op_new(ph_hub *h, ph_op_kind kind, size_t rows) {
   ph_list_init(&op->work);
   ph_list_push(&h->requests.known_ops, &op->known);
   ph_index_init(&op->ids, h->env);
+  ph__order_op_new(h, op);
   return op;
 }
 
@@ -124,8 +125,8 @@ static void detach(ph_op *op) {
   ph_list_remove(&op->work);
   ph_list_remove(&op->known);
   ph__fence_end(&op->fence);
+  ph__order_op_ends(h, op);
   for (size_t i = 0; i < op->count; i++) {
-    ph__order_remove(h, &op->rows[i]);
     ph_spec_unref(&h->specs, op->rows[i].spec);
     op->rows[i].spec = NULL;
   }

@@ -153,6 +153,7 @@ typedef struct ph_requests {
   ph_list work;      /* those with something to do in the next turn */
   ph_index askers;   /* those under way, by ph_op_options.asker */
   ph_index unbegun;  /* requests in the state PH_REQ_NEW, by id: see order.c */
+  ph_op *unindexed;  /* the operation whose requests are not in that index, or NULL */
   ph_list deferred;  /* requests that wait here, at their arbiter, for an agreed view */
   ph_index stops;    /* see remove.c */
   ph_row *looked;    /* placement looks at this row: it needs no second look; or NULL */
@@ -207,6 +208,8 @@ void ph__req_end(ph_hub *h, ph_req *q, ph_op_status status);
 void ph__req_settle(ph_hub *h, ph_req *q, ph_op_status status); /* and checks its operation */
 
 /* ---- order.c */
+void ph__order_op_new(ph_hub *h, ph_op *op);
+void ph__order_op_ends(ph_hub *h, const ph_op *op);    /* it is freed, or its hub is */
 int ph__order_add(ph_hub *h, ph_req *q) PH_MUST_CHECK; /* a new request. PH_ENOMEM */
 void ph__order_remove(ph_hub *h, const ph_req *q);     /* it will not begin, unless it has */
 void ph__order_begins(ph_hub *h, const ph_req *q);     /* begins the earlier ones for its id */
