@@ -52,20 +52,20 @@ return {
   { name = "stay", run = function() calls.make("process.stay", 0, chance(0.5)) end },
   { name = "save", run = function()
     if chance(0.5) then return calls.make "process.saved" end
-    calls.make("process.save", nil, { ms = draw.ms() })
+    calls.make("process.save", nil, { changes = draw.ms() }) -- a durable server may get it in a merge
   end },
   { name = "supervisor", run = function(place)
     if place ~= "borrowed" then return use_supervisor() end
     process.spawn(use_supervisor) -- it may be the supervisor in whose name this runs
   end },
-  { name = "call_moving_child", run = function()
-    local hub, id = program.hub(), program.id()
-    local pid = phub.get_pid(hub.id, id)
-    if not pid then return end
-    process.spawn(phub.migrate_child, hub.id, id, draw.one(program.plan.names))
-    for _ = 1, 8 do
+  { name = "ask_moving_supervisor", run = function()
+    local hub, id = program.hub(), "tree"
+    local pid, node = phub.get_pid(hub.id, id), draw.one(phub.nodes(hub.id) or {})
+    if not pid then return phub.start_child(hub.id, children.spec(hub, id, "supervisor")) end
+    process.spawn(phub.migrate_child, hub.id, id, node)
+    for _ = 1, 6 do
+      process.sleep(program.plan.delays.network or 0.2)
       process.spawn(calls.make, "supervisor.which_children", nil, pid)
-      process.sleep(program.plan.delays.network or 0.1)
     end
   end },
 }

@@ -115,9 +115,10 @@ function children.start(kind, traps, is_of_hub)
 end
 
 --- A spec for this hub.
-function children.spec(hub, id)
+---@param kind? string  default: a random one
+function children.spec(hub, id, kind)
   local is_kept = id:find ":keep"
-  local kind = is_kept and "server" or draw.one(program.plan.kinds)
+  kind = kind or is_kept and "server" or draw.one(program.plan.kinds)
   local spec = children.worker(id, kind, true)
   if is_kept then spec.restart = "permanent" end
   if kind == "supervisor" then spec.type = kind end

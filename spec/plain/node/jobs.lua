@@ -52,7 +52,9 @@ end
 
 local function trace_end(id, pid)
   process.monitor(pid)
-  report.trace("%s of %s exits: %s", pid, id, report.show(process.receive()[4]))
+  local reason = process.receive()[4]
+  report.trace("%s of %s exits: %s", pid, id, report.show(reason))
+  if reason == "killed" then report.note("killed", id) end
 end
 
 function jobs.start(job)
