@@ -7,7 +7,8 @@
 --   finished ID   it has ended for good by itself  restarting ID it may begin again with a fresh state
 --   counts ID N   its state has become N           remains ID    it is registered after the recovery
 --   leaving NODE  the node gets a signal           prepared NODE a function of before_stop has run there
---   killed ID     an instance was killed           recovered     all registries agree
+--   killed ID     an instance was killed, or has exited while its hub had no quorum
+--   recovered     all registries agree
 
 local Ledger = {}
 Ledger.__index = Ledger
