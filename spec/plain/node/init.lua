@@ -6,6 +6,7 @@ local entries = require "spec.plain.entries"
 local jobs = require "spec.plain.node.jobs"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
+local readiness = require "phub.hub.readiness"
 local report = require "spec.plain.report"
 
 local process = phub.process
@@ -40,12 +41,17 @@ local function start_node()
   })
 end
 
+-- A hub without a node takes children from a shared database as one side of a partition does, which is not gentle.
+local function may_start(hub)
+  return not (program.plan.is_gentle and hub.storage == "database" and readiness.is_leaving())
+end
+
 -- Starts the hub and the node again whenever an action has stopped them.
 local function keep_running(hub, config)
   process.trap_exit(true)
   local supervisor
   while not program.is_leaving do
-    if not phub.is_alive(hub.id) then
+    if not phub.is_alive(hub.id) and may_start(hub) then
       if supervisor then process.kill(supervisor, "shutdown") end
       if hub.is_supervised then
         supervisor = calls.make("supervisor.start_link", nil, { children = { phub.child_spec(config) } })
