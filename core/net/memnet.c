@@ -110,6 +110,10 @@ void ph_memnet_throttle(ph_memnet *m, uint64_t ns_per_byte) {
   m->ns_per_byte = ns_per_byte;
 }
 
+void ph_memnet_throttle_host(ph_memnet *m, int host_no, uint64_t ns_per_byte) {
+  if (valid(m, host_no)) m->hosts[host_no]->ns_per_byte = ns_per_byte;
+}
+
 void ph_memnet_delay(ph_memnet *m, int a, int b, uint64_t min_us, uint64_t max_us) {
   if (!valid(m, a) || !valid(m, b)) return;
   if (max_us > UINT32_MAX) max_us = UINT32_MAX;

@@ -51,6 +51,8 @@ void ph_memnet_delay(ph_memnet *m, int a, int b, uint64_t min_us,
                      uint64_t max_us); /* default 50..200 */
 /* Limits each direction of each link. Default 0: no limit */
 void ph_memnet_throttle(ph_memnet *m, uint64_t ns_per_byte);
+/* Likewise, the links of one host. The slowest limit applies. */
+void ph_memnet_throttle_host(ph_memnet *m, int host_no, uint64_t ns_per_byte);
 void ph_memnet_cut(ph_memnet *m, int from, int to); /* one way, silent */
 void ph_memnet_heal(ph_memnet *m, int from, int to);
 /* Both ways are cut, as by a firewall that rejects what `from` sends: to it `to` has ended, while

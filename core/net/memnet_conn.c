@@ -347,9 +347,14 @@ static int op_dial(ph_transport *t, const char *target, uint64_t timeout_ms, voi
 
 /* Returns when the last of these bytes leaves its host. */
 static uint64_t transmit(ph_memnet *m, const ph_conn *c, size_t n) {
+  uint64_t ns_per_byte = m->ns_per_byte;
+  const host *ends[] = {m->hosts[c->host], m->hosts[c->remote]};
+  for (int i = 0; i < 2; i++)
+    if (ends[i]->ns_per_byte > ns_per_byte) ns_per_byte = ends[i]->ns_per_byte;
+  if (!ns_per_byte) return m->now;
   route *r = route_of(m, c->host, c->remote);
   if (r->busy_until < m->now) r->busy_until = m->now;
-  r->busy_until += n * m->ns_per_byte;
+  r->busy_until += n * ns_per_byte;
   return r->busy_until;
 }
 
@@ -389,7 +394,7 @@ static int op_write(ph_transport *t, ph_conn *c, const void *p, size_t n) {
     ph_free(m->env, b);
     return PH_ENOMEM;
   }
-  uint64_t sent_at = m->ns_per_byte ? transmit(m, c, n) : m->now;
+  uint64_t sent_at = transmit(m, c, n);
   push(c->peer, a, sent_at + ph__mem_delay(m, c->host, c->remote));
   if (b) push(c->peer, b, sent_at + ph__mem_delay(m, c->host, c->remote));
   c->unacked += n;

@@ -73,7 +73,8 @@ typedef struct host {
   int number;
   bool paused;
   int64_t skew;
-  uint64_t random; /* state of this host's own stream */
+  uint64_t ns_per_byte; /* of its links */
+  uint64_t random;      /* state of this host's own stream */
   ph_env base;
   life *life; /* the current one, NULL after a crash */
   ph_list lives, ends;
