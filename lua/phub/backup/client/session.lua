@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local notices = require "phub.backup.notices"
 local release = require "phub.internal.release"
+local window = require "phub.backup.client.window"
 
 local backup_session = {}
 
@@ -14,6 +15,8 @@ local KEEP_ALIVE_MS = 10000
 ---@field id string
 ---@field has_slow_disk? boolean  a node has not flushed within the pause
 ---@field is_closed? boolean
+---@field round_trip_ms number  to the farthest node of the plan
+---@field upload_window phub.backup.window
 local Remote = {}
 Remote.__index = Remote
 
@@ -31,15 +34,22 @@ function Remote:ask(...) return self.link:ask({ "backup", ... }, ANSWER_MS) end
 function Remote:open()
   local plan = self.plan
   local format = (plan.is_converted or plan.has_database) and 2 or 1
-  return self:ask("all", plan.nodes, "open", self.id, plan.hub, plan.piece_bytes, format)
+  local began = core.now()
+  local ok, err = self:ask("all", plan.nodes, "open", self.id, plan.hub, plan.piece_bytes, format)
+  self.round_trip_ms = core.now() - began
+  self.upload_window = self:new_window()
+  return ok, err
 end
+
+---@return phub.backup.window
+function Remote:new_window() return window.new(self.round_trip_ms, self.plan.window_bytes or self.plan.piece_bytes) end
 
 --- Runs a step on the node that has the database.
 ---@param name string
 ---@return any, phub.error?
-function Remote:step(name)
+function Remote:step(name, ...)
   local node = self.plan.nodes[1]
-  local result, err = self:ask("at", node, "step", self.id, name)
+  local result, err = self:ask("at", node, "step", self.id, name, ...)
   return result, err and backup_session.error_at(node, err)
 end
 
@@ -52,12 +62,13 @@ function Remote:keep_alive()
   end
 end
 
---- The next part of what a node reads. False: there is none.
+--- The next parts of what a node reads, joined. False: there are none.
 ---@param node string
+---@param wanted? integer  bytes. A node of 0.7.0 sends one part
 ---@return (string|false)?, phub.error?
-function Remote:read(node)
+function Remote:read(node, wanted)
   local pieces = {}
-  local has_part, err = self.link:ask({ "backup", "at", node, "read", self.id }, ANSWER_MS, function(list)
+  local has_part, err = self.link:ask({ "backup", "at", node, "read", self.id, wanted }, ANSWER_MS, function(list)
     table.move(list, 1, #list, #pieces + 1, pieces)
   end)
   return has_part and table.concat(pieces), err
@@ -69,10 +80,13 @@ end
 ---@return true?, phub.error?
 function Remote:download(node, sink)
   local progress = backup_session.progress("reading from " .. node)
+  local reads = self:new_window() -- each node has its own link
   while true do
-    local part, err = self:read(node)
+    local began = core.now()
+    local part, err = self:read(node, reads.bytes)
     if err then return nil, err end
     if not part then return true end
+    reads:record(#part, core.now() - began)
     local ok, problem = sink(part)
     if not ok then return nil, problem end
     progress(#part)
@@ -84,12 +98,34 @@ end
 ---@param step? "upload_bodies"
 ---@return true?, phub.error?
 function Remote:upload(bytes, step)
-  for at = 1, #bytes, self.plan.piece_bytes do
-    local piece = bytes:sub(at, at + self.plan.piece_bytes - 1)
+  local sent = 0
+  while sent < #bytes do
+    local piece = bytes:sub(sent + 1, sent + self.upload_window.bytes)
+    local began = core.now()
     local ok, err = self:ask("all", self.plan.nodes, "step", self.id, step or "upload", piece)
     if not ok then return nil, err end
+    self.upload_window:record(#piece, core.now() - began)
+    sent = sent + #piece
   end
   return true
+end
+
+--- Collects strings for uploads, so that few round trips are needed.
+---@param send fun(strings: string[]): true?, phub.error?  gets as many as fit the window, and at least one
+---@return fun(bytes: string?): true?, phub.error?  adds a string; nil sends the rest
+function Remote:collect(send)
+  local strings, size = {}, 0
+  return function(bytes)
+    local is_due = not bytes or size + #bytes > self.upload_window.bytes
+    if is_due and strings[1] then
+      local ok, err = send(strings)
+      if not ok then return nil, err end
+      strings, size = {}, 0
+    end
+    strings[#strings + 1] = bytes
+    size = size + #(bytes or "")
+    return true
+  end
 end
 
 --- Opens a session on the nodes that have the hub's data.

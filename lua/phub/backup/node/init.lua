@@ -34,6 +34,7 @@ function questions.hubs()
     local status = core.backup_status(hub)
     if status then
       status.stages_bodies = true
+      status.writes_several = true
       status.time = core.wall()
     end
     all[hub.hub_id] = status
@@ -53,14 +54,21 @@ end
 
 function questions.step(_, id, name, ...) return sessions.use(id, steps[name], ...) end
 
---- Sends the next part in pieces. False: there is none.
-function questions.read(say, id)
+--- Sends the next parts in pieces, as many as are likely to fit the wanted size. False: there are none.
+---@param wanted? integer  bytes. A command of 0.7.0 gets one part
+function questions.read(say, id, wanted)
   return sessions.use(id, function(session)
     if not session.source then return nil, assert(session.failure) end
-    local part, err = session.source:read()
-    if not part then return part, err end
-    for at = 1, #part, session.piece_bytes do say { part:sub(at, at + session.piece_bytes - 1) } end
-    return true
+    local sent = 0
+    while true do
+      local part, err = session.source:read()
+      if err then return nil, err end
+      if not part then return sent > 0 end
+      for at = 1, #part, session.piece_bytes do say { part:sub(at, at + session.piece_bytes - 1) } end
+      sent = sent + #part
+      if sent + #part > (wanted or 0) then return true end
+      core.sleep(0)
+    end
   end)
 end
 

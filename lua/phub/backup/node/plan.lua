@@ -4,12 +4,14 @@ local core = require "phub.core"
 
 local SURVEY_MS = 2000
 local PIECE_BYTES = 1 << 20
+local WINDOW_BYTES = 4 << 20 -- the credit of a link between nodes
 
----@class phub.backup.status  of a hub on one node. The fields after the first six need a directory
+---@class phub.backup.status  of a hub on one node. The fields after the first seven need a directory
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
 ---@field stages_bodies? true  since 0.7.0
+---@field writes_several? true  the step `write` takes several requests; after 0.7.0
 ---@field time integer  the node's clock
 ---@field is_ready boolean
 ---@field is_current? boolean
@@ -31,6 +33,8 @@ local PIECE_BYTES = 1 << 20
 ---@field is_upgraded? true  the command of 0.7.0 refuses a restore without it
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
+---@field window_bytes? integer  the most that the command may transfer at once; after 0.7.0
+---@field writes_several? true  as in the status of the node that has the database
 ---@field listeners string[]  the nodes of the hub, which take reports
 ---@field left_out string[]  a line for each node that does not take part, with the reason
 ---@field unflushed? table<string, true>  the nodes whose failing disks are needed
@@ -119,8 +123,10 @@ local function add_node(plan, node, status)
   plan.stages_bodies = plan.stages_bodies and status.stages_bodies
   plan.is_converted = plan.is_converted or status.is_converted
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
+  plan.window_bytes = math.min(plan.window_bytes, status.max_message // 2)
   if status.has_database and (not plan.has_database or node == core.node_self()) then
     plan.has_database = true
+    plan.writes_several = status.writes_several
     plan.nodes = { node }
   elseif status.has_directory and not plan.has_database then
     plan.members = plan.members + status.id
@@ -137,7 +143,7 @@ return function(wanted, is_backup)
   local hub, err = choose_hub(answers, wanted)
   if not hub then return nil, err end
   local plan = { hub = hub, nodes = {}, has_database = false, is_empty = true, members = 0, piece_bytes = PIECE_BYTES,
-    listeners = {}, left_out = {}, is_upgraded = true, stages_bodies = true }
+    window_bytes = WINDOW_BYTES, listeners = {}, left_out = {}, is_upgraded = true, stages_bodies = true }
   local statuses = {}
   for node, hubs in pairs(answers) do statuses[node] = hubs[hub] end
   for node in pairs(silent) do table.insert(plan.left_out, node .. ": does not answer") end

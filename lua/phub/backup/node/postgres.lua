@@ -121,11 +121,18 @@ function steps.begin_restore(session)
   return true
 end
 
---- Executes the request that was uploaded.
-function steps.write(session)
+--- Executes the requests that were uploaded.
+---@param lengths? integer[]  of each request; nil: there is one
+function steps.write(session, lengths)
   local transaction = session.resource --[[@as phub.backup.transaction]]
-  local ok, err = transaction.connection:run(sessions.take_upload(session), STATEMENT_MS)
-  return ok and true, err
+  local requests = sessions.take_upload(session)
+  local done = 0
+  for _, length in ipairs(lengths or { #requests }) do
+    local ok, err = transaction.connection:run(requests:sub(done + 1, done + length), STATEMENT_MS)
+    if not ok then return nil, err end
+    done = done + length
+  end
+  return true
 end
 
 function steps.commit(session)

@@ -20,19 +20,32 @@ local HINTS = {
 
 ---@param remote phub.backup.remote
 ---@param source phub.backup.sorted
----@param batch string
 ---@param identity integer
----@param progress fun(bytes: integer)
 ---@return true?, phub.error?
-local function send_batch(remote, source, batch, identity, progress)
-  progress(#batch)
-  for entries in source:with_bodies(batch, "bodies") do
-    local ok, err = remote:upload(entries, "upload_bodies")
-    if ok then ok, err = remote:ask("stage", remote.id, remote.plan.nodes, identity) end
-    if not ok then return nil, err end
-    progress(#entries)
+local function send_batches(remote, source, identity)
+  local progress = backup_session.progress "sending the backup to the nodes"
+  local function upload(strings, step)
+    local bytes = table.concat(strings)
+    progress(#bytes)
+    return remote:upload(bytes, step)
   end
-  return remote:upload(batch)
+  local add_batch = remote:collect(upload)
+  local add_bodies = remote:collect(function(strings)
+    local ok, err = upload(strings, "upload_bodies")
+    if not ok then return nil, err end
+    return remote:ask("stage", remote.id, remote.plan.nodes, identity)
+  end)
+  for batch in source:batches() do
+    for entries in source:with_bodies(batch, "bodies") do
+      local ok, err = add_bodies(entries)
+      if not ok then return nil, err end
+    end
+    local ok, err = add_batch(batch)
+    if not ok then return nil, err end
+  end
+  local ok, err = add_bodies(nil)
+  if not ok then return nil, err end
+  return add_batch(nil)
 end
 
 ---@param remote phub.backup.remote
@@ -42,27 +55,36 @@ local function fill_directories(remote, source)
   if not remote.plan.is_empty then return nil, core.error("storage_in_use", "the hub has children") end
   -- The starts of an earlier restore of this file may have ended here, so their numbers cannot be used again.
   local identity = (">i8"):unpack(core.random_bytes(8))
-  local progress = backup_session.progress "sending the backup to the nodes"
-  for batch in source:batches() do
-    local ok, err = send_batch(remote, source, batch, identity, progress)
-    if not ok then return nil, err end
-  end
+  local ok, err = send_batches(remote, source, identity)
+  if not ok then return nil, err end
   return remote:ask("restore", remote.id, remote.plan, identity)
+end
+
+---@param remote phub.backup.remote
+---@param requests string[]
+---@return true?, phub.error?
+local function write_requests(remote, requests)
+  local lengths = {}
+  for i, request in ipairs(requests) do lengths[i] = #request end
+  local ok, err = remote:upload(table.concat(requests))
+  if not ok then return nil, err end
+  return remote:step("write", lengths)
 end
 
 ---@param remote phub.backup.remote
 ---@param source phub.backup.sorted
 ---@param entries string
+---@param add fun(request: string?): true?, phub.error?
 ---@return true?, phub.error?
-local function write_batch(remote, source, entries)
+local function write_batch(remote, source, entries, add)
   local requests = {}
   local ok, err = core.backup_import(entries, remote.plan.hub, function(request)
     table.insert(requests, request)
     return true
   end)
   for _, request in ipairs(requests) do
-    if ok then ok, err = remote:upload(source.bodies:fill_request(request)) end
-    if ok then ok, err = remote:step "write" end
+    if ok then ok, err = add(source.bodies:fill_request(request)) end
+    if ok and not remote.plan.writes_several then ok, err = add(nil) end
   end
   if not ok then return nil, err end
   return true
@@ -74,10 +96,13 @@ end
 local function fill_database(remote, source)
   local ok, err = remote:step "begin_restore"
   if not ok then return nil, err end
+  local add = remote:collect(function(requests) return write_requests(remote, requests) end)
   for entries in source:batches "writing to the database" do
-    ok, err = write_batch(remote, source, entries)
+    ok, err = write_batch(remote, source, entries, add)
     if not ok then return nil, err end
   end
+  ok, err = add(nil)
+  if not ok then return nil, err end
   return remote:step "commit"
 end
 
