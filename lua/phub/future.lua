@@ -1,4 +1,7 @@
 -- Futures: values that come later, for any number of waiters.
+require "phub.internal.lua_version"
+local callable = require "phub.internal.callable"
+local closing = require "phub.internal.closing"
 local core = require "phub.core"
 require "phub.internal.error"
 
@@ -21,11 +24,12 @@ end })
 local future = {
   --- What a coroutine that is not phub's own yields to its resumer while it waits.
   waiting = core.waiting,
-  --- As `coroutine.resume`, for a scheduler or a game loop. A wait acts like `coroutine.yield(future.waiting)`, so only
-  --- the next resume continues the coroutine.
-  ---@type fun(co: thread, ...: any): boolean, ...
-  resume = core.resume_step,
 }
+
+--- As `coroutine.resume`, for a scheduler or a game loop. A wait acts like `coroutine.yield(future.waiting)`, so only
+--- the next resume continues the coroutine.
+---@type fun(co: thread, ...: any): boolean, ...
+future.resume = core.resume_step
 
 function Future:__tostring()
   return ("phub.future: %s"):format(self.state or "waiting")
@@ -45,7 +49,9 @@ end
 
 local function check(fut, name, arg)
   if getmetatable(fut) ~= Future then
-    error(("bad argument #%d to '%s' (future expected, got %s)"):format(arg, name, type(fut)), 3)
+    local hint = arg == 1 and " (call a future's methods with a colon)" or ""
+    if type(fut) == "string" and fut:find "_initiated$" then hint = " (for a future, pass awaitable = true)" end
+    error(("bad argument #%d to '%s' (future expected, got %s)%s"):format(arg, name, type(fut), hint), 3)
   end
 end
 
@@ -172,7 +178,7 @@ end
 ---@param fn fun(value: any, err: any)
 function Future:on_done(fn)
   check(self, "on_done", 1)
-  if type(fn) ~= "function" then
+  if not callable.is(fn) then
     error(("bad argument #1 to 'on_done' (function expected, got %s)"):format(type(fn)), 2)
   end
   local function call(fut)
@@ -218,9 +224,8 @@ local Hooks = {
 
 -- Waits until `looks(i, fut)` has answered something for one of the futures that are done; it is asked
 -- about each future once.
-local function until_one(list, timeout, looks)
+local function until_one_with(hooks, list, timeout, looks)
   local waiters, answer = {}, nil
-  local hooks <close> = setmetatable({}, Hooks)
   for i = 1, #list do
     local fut = list[i]
     local function hook(f)
@@ -243,6 +248,8 @@ local function until_one(list, timeout, looks)
   end
   return result
 end
+
+local function until_one(...) return closing(setmetatable({}, Hooks), until_one_with, ...) end
 
 local function timed_out()
   return nil, core.error("timeout", "the futures are not done in time")

@@ -1,4 +1,8 @@
 -- The keys of the hooks, as core/hub/base/event.h has them, and `ANY`, which stands for the data in a handler's arguments.
+require "phub.internal.lua_version"
+local program = require "phub.internal.program"
+local spelling = require "phub.internal.spelling"
+
 ---@class phub.hook
 local hook = {
   pre_cluster_join = "pre_cluster_join_hook",
@@ -28,4 +32,8 @@ local hook = {
 
 hook.ANY = setmetatable({}, { __name = "phub.hook.ANY", __tostring = function() return "phub.hook.ANY" end })
 
-return hook
+-- A misspelt name is nil, and Lua's own error would not mention it.
+return setmetatable(hook, { __index = function(_, name)
+  local closest = type(name) == "string" and not name:find "_hook$" and spelling.closest(name, hook)
+  if closest then program.advise(program.place(), "phub.hook has no %s: did you mean %s?", name, closest) end
+end })

@@ -355,7 +355,7 @@ function luv.loop_mode() return own().mode end
 ---@param after function
 ---@return phub.luv.work
 function luv.new_work(fn, after)
-  if type(after) ~= "function" then schema.argerror(2, "new_work", "function", after) end
+  after = callback(after) or schema.argerror(2, "new_work", "function", after)
   local owner = own()
   local raw = schema.relay("new_work", 0, uv.new_work, fn, function(...)
     noter(new_queue(owner.line), after, true)(...) -- it may wait for other work

@@ -1,15 +1,19 @@
 -- This OS process as a node of a cluster.
 require "phub.internal.lua_version"
+local advice = require "phub.internal.advice"
 local ask = require "phub.peer.ask"
 local before_stop = require "phub.internal.before_stop"
 local callable = require "phub.internal.callable"
+local closing = require "phub.internal.closing"
 local core = require "phub.core"
 require "phub.internal.error"
 local leaving = require "phub.internal.leaving"
 local monitors = require "phub.peer.monitors"
 local key_memory = require "phub.internal.key_memory"
 local node_options = require "phub.internal.node_options"
+local program = require "phub.internal.program"
 local readiness = require "phub.hub.readiness"
+local schema = require "phub.internal.schema"
 local secrets = require "phub.internal.secrets"
 local status = require "phub.inspect.status"
 local systemd = require "phub.inspect.systemd"
@@ -24,6 +28,19 @@ local REPLACED_CODE = 79 -- neither the shell nor sysexits.h gives it a meaning
 
 local in_force = node_options.defaults -- the options of the last start
 
+local SHORTEST_PLAUSIBLE_MS = 100
+
+---@param options phub.node.options
+local function warn_of_seconds(options)
+  for _, name in ipairs { "heartbeat_timeout", "handshake_timeout" } do
+    local ms = options[name]
+    if ms and ms < SHORTEST_PLAUSIBLE_MS then
+      program.advise(program.place(), name .. " is in milliseconds, and %g is hardly enough. For seconds, write %.0f",
+        ms, ms * 1000)
+    end
+  end
+end
+
 --- Makes this OS process a node.
 ---@param options phub.node.options
 ---@return true?
@@ -34,9 +51,12 @@ function node.start(options)
       options == nil and "no value" or type(options)), 2)
   end
   local o, err = node_options.complete(options)
-  if not o then return nil, err end
-  o.zone, err = node_options.read_zone(o.zone)
-  if err then return nil, err end
+  if o then o.zone, err = node_options.read_zone(o.zone) end
+  if not o or err then
+    advice.failed(err --[[@as phub.error]])
+    return nil, err
+  end
+  warn_of_seconds(options)
   if core.node_started() then return nil, core.error("already_started", "already started") end
   secrets.remember(o)
   local ok = true
@@ -60,6 +80,8 @@ function node.start(options)
   return true
 end
 
+advice.add_statement(node.start, "node.start")
+
 --- This node's name; "nonode@nohost" before `start`.
 ---@type fun(): string
 node.self = core.node_self
@@ -81,6 +103,7 @@ local function not_started()
 end
 
 local function check_string(value, name)
+  if value == node then schema.argerror(1, name, "string", value, 4) end
   if type(value) ~= "string" then
     error(("bad argument #1 to '%s' (string expected, got %s)"):format(name,
       value == nil and "no value" or type(value)), 3)
@@ -189,6 +212,21 @@ local function await_run()
   core.receive(is_down)
 end
 
+local function leave_cluster()
+  leaving.run "hubs" -- those that the program has started meanwhile
+  -- Other nodes have done the work by now, or will: their replies must find this node.
+  local late = core.now() + in_force.shutdown_timeout
+  while not core.node_calls_over(core.now() >= late) do core.sleep(LOOK_MS) end
+  local ok, err = core.node_leave()
+  if not ok then return nil, err end
+  local deadline = core.now() + LEAVE_MS
+  while not core.node_left() and core.now() < deadline do
+    core.sleep(LOOK_MS)
+  end
+  status.stop()
+  return core.node_end()
+end
+
 ---@param ends_program? boolean
 ---@param skips_functions? boolean  a function of before_stop has asked for this stop
 local function leave(ends_program, skips_functions)
@@ -202,19 +240,7 @@ local function leave(ends_program, skips_functions)
   if ends_program then await_run() end
   leaving.run "spans"
   if not core.node_started() then return true end
-  local _ <close> = leaving.hold_hub_starts()
-  leaving.run "hubs" -- those that the program has started meanwhile
-  -- Other nodes have done the work by now, or will: their replies must find this node.
-  local late = core.now() + in_force.shutdown_timeout
-  while not core.node_calls_over(core.now() >= late) do core.sleep(LOOK_MS) end
-  local ok, err = core.node_leave()
-  if not ok then return nil, err end
-  local deadline = core.now() + LEAVE_MS
-  while not core.node_left() and core.now() < deadline do
-    core.sleep(LOOK_MS)
-  end
-  status.stop()
-  return core.node_end()
+  return closing(leaving.hold_hub_starts(), leave_cluster)
 end
 
 --- Leaves gracefully: hubs stop, peers are told, connections close. The process goes on, with its

@@ -2,6 +2,8 @@
 --
 -- Each has a gen_server, and linked to it a process that runs the program and reads its output. When that process ends,
 -- however that comes, the program ends with all that it has started.
+require "phub.internal.lua_version"
+local closing = require "phub.internal.closing"
 local core = require "phub.core"
 local schema = require "phub.internal.schema"
 local secrets = require "phub.internal.secrets"
@@ -209,9 +211,10 @@ local ending = {}
 local function kill(id, program)
   program:kill()
   ending[id] = process.spawn(function()
-    local _ <close> = program
-    repeat until ENDS[next_event(program)]
-    ending[id] = nil
+    closing(program, function()
+      repeat until ENDS[next_event(program)]
+      ending[id] = nil
+    end)
   end)
 end
 
@@ -231,25 +234,27 @@ local function run(server, state)
   local program, err = start(state.options)
   if not program then return tell("failed", err) end
   local what, value
-  local _ <close> = setmetatable({}, { __close = function()
+  local guard = setmetatable({}, { __close = function()
     if ENDS[what] then program:close() else kill(id, program) end
   end })
-  state.program = program
-  local write, has_started = receiver(state), false
-  repeat
-    what, value = next_event(program)
-    if what == "started" or what == "output" then -- the first output may overtake "started"
-      if not has_started then tell "started" end
-      has_started = true
-      if what == "output" then write(value) end
-      process.yield() -- this loop is not preempted, and a program may write without a pause
-    elseif what == "warning" then
-      core.log("warn", ("%s: %s"):format(id, value))
-    else
-      if ENDS[what] then write(nil) end
-      tell(what, value)
-    end
-  until ENDS[what]
+  closing(guard, function()
+    state.program = program
+    local write, has_started = receiver(state), false
+    repeat
+      what, value = next_event(program)
+      if what == "started" or what == "output" then -- the first output may overtake "started"
+        if not has_started then tell "started" end
+        has_started = true
+        if what == "output" then write(value) end
+        process.yield() -- this loop is not preempted, and a program may write without a pause
+      elseif what == "warning" then
+        core.log("warn", ("%s: %s"):format(id, value))
+      else
+        if ENDS[what] then write(nil) end
+        tell(what, value)
+      end
+    until ENDS[what]
+  end)
 end
 
 -- What the program's process has said: what, value. It has ended, or was killed, when that is "EXIT".

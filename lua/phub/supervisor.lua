@@ -164,6 +164,7 @@ end
 function supervisor.start_link(given)
   if type(given) ~= "table" then schema.argerror(1, "start_link", "table", given) end
   local key, message = schema.check(given, config_rules)
+  if math.type(key) then message = "one table expected, as in { strategy = ..., children = { ... } }" end
   if key ~= nil then return refuse_config(key, message) end
   local children, err = read_children(rawget(given, "children") or {})
   if not children then return nil, err end

@@ -23,6 +23,7 @@
 #include "storage/client.h"
 #include "storage/storage.h"
 #include "testing/testing.h"
+#include "values/advice.h"
 #include "wire/proto.h"
 
 static const char service_key = 0;
@@ -274,6 +275,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lua_setfield(L, -2, "waiting");
   lph_open_text(ctx, L);
   lph_open_pid(ctx, L);
+  lph_open_advice(ctx, L);
   lph_open_process(ctx, L);
   lph_open_mailbox(ctx, L);
   lph_open_gen_server(ctx, L);

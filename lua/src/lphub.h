@@ -55,6 +55,15 @@ int lph_protected(lph_ctx *ctx, lua_CFunction fn, void *arg);
  * that a script that polls sees the world go on. Elsewhere it does nothing. */
 void lph_main_turn(lph_ctx *ctx, lua_State *L);
 
+/* True for a function, and for a table with __call, such as a spy. */
+bool lph_is_callable(lua_State *L, int idx);
+/* Pushes that field of the table at idx; true if it is callable. Raises as lua_getfield. [-0, +1]
+ */
+#define lph_get_callback(L, idx, name)                                                             \
+  (lua_getfield(L, idx, name) == LUA_TFUNCTION || lph_is_callable(L, -1))
+/* Raises an argument error unless it is callable. */
+void lph_check_callable(lua_State *L, int arg);
+
 /* A state with the allocator of luaL_newstate gets a faster one, unless PHUB_MALLOC=libc is in the
  * environment; one that brought its own keeps it (memory.c). */
 void lph_memory_open(lua_State *L);

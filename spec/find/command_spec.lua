@@ -31,6 +31,15 @@ describe("the command", function()
     assert.matches("need no indexes", node:phub(0, "index"))
   end)
 
+  it("phub find says which condition may be why it finds nothing", function()
+    local node = items.add_node(c, {})
+    node:put { ann = { a = 1, extra = 1 } }
+    local function errors_of(condition) return node:phub(0, "find", "item", condition):match "warning: .*" end
+    assert.matches("a==1 looks for the text .*one =", errors_of "a==1")
+    assert.matches("the type item declares no field other", errors_of "other=1")
+    assert.is_nil(errors_of "extra=1")
+  end)
+
   it("phub find --csv keeps text as text", function()
     local node = items.add_node(c, {})
     node:put { ["=A1"] = { a = "+1+cmd", b = -1, c = '\t@x, "y"\nz' }, ["é"] = { a = "007", b = true, c = "true" } }

@@ -198,6 +198,12 @@ describe("a gateway without a secret", function()
     is_error(400, "bad_request", node:get("/wallet/bob", { ["Phub-User"] = "" }))
   end)
 
+  it("says that allow has refused, and which path a call has", function()
+    local _, body = node:get("/wallet/bob", { ["Phub-User"] = "ann" })
+    assert.equal("this is not allowed: the function allow of wallet has not returned true", body.error.message)
+    assert.matches("POST /TYPE/NAME/METHOD", select(2, node:post "/wallet/deposit").error.message)
+  end)
+
   it("serves neither other sites nor proxies", function()
     for _, headers in ipairs {
       { Host = "LOCALHOST:80" }, { Host = "[::1]:1" }, { Origin = "http://127.0.0.1:5173" },

@@ -4,7 +4,8 @@ local os_process = require "spec.support.os_process"
 
 local MODULES = [[phub phub.actor phub.command phub.copas phub.coroutine phub.cqueues phub.crypto phub.gateway
   phub.gen_server phub.hook_manager phub.http phub.json phub.luv phub.node phub.process phub.socket phub.sql
-  phub.start_result phub.stop_result phub.supervisor phub.testing phub.topic]]
+  phub.start_result phub.stop_result phub.supervisor phub.testing phub.topic phub.future phub.hook
+  phub.os_process]]
 
 describe("Lua 5.1", function()
   for module in MODULES:gmatch "%S+" do

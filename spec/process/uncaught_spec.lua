@@ -170,18 +170,21 @@ describe("the log", function()
         local function start() return gen_server.start_link(slow) end
         assert(not supervisor.start_link { children = { { id = "a", start = start } } })
       ]],
-      hub = [[phub.run(function()
-        local hub = assert(phub.start_link { hub_id = "h" })
-        local spec = { id = "a", start = { "culprits", "start" } }
-        local result = hub:start_child(spec, { awaitable = true }):await()
-        assert(result.errors[1].reason[2] == "on purpose")
-      end)]],
     } do
       logs.assert_empty(log(code, "warn"), name)
-      if name ~= "hub" then
-        assert.matches("on purpose; stack traceback: .-culprit", log(code, "info"), nil, nil, name)
-      end
+      assert.matches("on purpose; stack traceback: .-culprit", log(code, "info"), nil, nil, name)
     end
+  end)
+
+  it("has one warning for the starts of a hub that fail at one line, since their results may stay unread", function()
+    local errors = log([[phub.run(function()
+      local hub = assert(phub.start_link { hub_id = "h" })
+      for _, id in ipairs { "a", "b" } do
+        local result = hub:start_child({ id = id, start = { "culprits", "start" } }, { awaitable = true }):await()
+        assert(result.errors[1].reason[2] == "on purpose")
+      end
+    end)]], "warn")
+    assert.matches("^[^\n]*warn: [^\n]*:%d+: a child cannot start: on purpose\n$", logs.without_slowness(errors))
   end)
 
   it("says where a restart failed, which is no call's result", function()

@@ -39,6 +39,14 @@ describe("phub simulate", function()
     assert.equal(0, busted())
   end)
 
+  it("shows advice, which fails neither --strict nor a replay", function()
+    local app = box 'return false, "closed"'
+    local code, out = simulate(save(app), "--strict --runs 2")
+    assert.equal(0, code, out)
+    assert.matches("note: advice: app.lua:2: box:go has returned false", out)
+    require "phub.testing".replay(support.script(app))
+  end)
+
   it("warns of edge values and growth, and lists what it has not reached", function()
     local code, out = simulate(save [[
       local Log = actor("log", { state = { lines = {} }, public = { add = "text: string", close = "" } })

@@ -135,6 +135,7 @@ describe("an error of a cluster", function()
       ["call kill with a colon"] = function() cluster[1].kill() end,
       ["call cut with a colon"] = function() cluster.cut({ 1 }, { 2 }) end,
       ["call stop with a colon"] = function() cluster.database.stop() end,
+      ["faults.*crash"] = function() cluster:faults { kinds = { "crash" } } end,
       ["cannot start: .*cokie"] = function() testing.cluster { nodes = 1, node = { cokie = "a" } } end,
       ["call actors inside node:run"] = function() require "phub.actor"("absent")("ann") end,
     } do

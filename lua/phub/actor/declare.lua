@@ -20,6 +20,7 @@ local sources = require "phub.internal.sources"
 local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
 local types = require "phub.actor.types"
+local unserved = require "phub.actor.base.unserved"
 require "phub.actor.hidden.erasures"
 require "phub.actor.hidden.lease" -- any node may have to run these hidden types
 require "phub.actor.state.backfill" -- answers phub state migrate
@@ -282,6 +283,7 @@ function declare.new(name, options)
   if def.migrate_row and not def.migrate_state then def.migrate_state = function(saved) return saved end end
   def.state, def.place = state, mistakes.place()
   def.declarer = program.caller()
+  unserved.note(def.declarer)
   def.sources = sources.read(def.declarer)
   def.defaults = default_values
   def.allow_takes_state = takes_state(options.allow)

@@ -29,6 +29,7 @@ local timer_names = require "phub.actor.timers.timer_names"
 local trace_headers = require "phub.trace.headers"
 require "phub.actor.load" -- answers the gateways of other nodes
 local trace_settings = require "phub.trace.settings"
+local unserved = require "phub.actor.base.unserved"
 
 --- `actor(TYPE, options)` declares an actor type, and `actor(TYPE)` returns it. `phub types --lua` adds an alternative for
 --- each type. LuaLS chooses among these by the name, which it does not do among the overloads of a class.
@@ -48,6 +49,7 @@ ask.handle("actor_history", function(...) return require "phub.actor.observe.his
 local ROUNDING_MS = 2 -- saved timers are rounded, and a method must not see an earlier time than it was set for
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms
 local STEP_RULES = { limit = limits.rule, cancellable = schema.boolean, read_only = schema.boolean }
+local IN_1970 = "actor.at takes a time in ms since 1970, so %s means now. For a delay, use actor.after"
 local ENDS_SCHEDULE = "actor.%s ends the schedule of %s:%s, which has the same arguments. To keep both, give the " ..
   "timer another argument or method. To end the schedule, call actor.cancel first"
 
@@ -55,6 +57,7 @@ local ENDS_SCHEDULE = "actor.%s ends the schedule of %s:%s, which has the same a
 ---@param options? phub.actor.start_options
 ---@return phub.hub
 function actor.start(options)
+  unserved.forget()
   declare.check_complete()
   if once.has_rehearsals() then require "phub.actor.result_checks".install() end
   local tracing = not hub.is_traced and trace_settings.read()
@@ -265,6 +268,9 @@ function actor.at(time, method, ...)
   local now = core.wall() -- a simulated clock may really show 1970
   if type(time) == "number" and time >= SECONDS_FROM and time < SECONDS_BELOW and now >= SECONDS_BELOW then
     mistakes.raise("actor.at: %s looks like seconds since 1970: multiply by 1000, or use actor.now()", time)
+  end
+  if type(time) == "number" and time > 0 and time < SECONDS_FROM and now >= SECONDS_BELOW then
+    program.advise(program.place(), IN_1970, time)
   end
   set_timer("at", time, -now, method, ...)
 end

@@ -14,6 +14,7 @@ local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
 local helpers = require "phub.actor.base.helpers"
 local messages = require "phub.actor.base.messages"
+local mistakes = require "phub.actor.base.mistakes"
 local observers = require "phub.actor.observe.observers"
 local once = require "phub.once"
 local registry = require "phub.actor.base.registry"
@@ -45,7 +46,8 @@ end
 local function call_method(reader, data, message)
   local def = reader.def
   local self = data or states.adopt(def, core.copy(def.state))
-  local reply = messages.reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
+  local reply, drops_reason = messages.reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
+  if drops_reason then mistakes.warn_of_false(def, message[1]) end
   if reader.call then reader.call.reply = reply end
   return once.pack(reply, "reply")
 end

@@ -71,7 +71,8 @@ local function call_method(instance, plan, message)
   end
   instance.caller = message.caller
   instance.fields = data
-  local reply = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
+  local reply, drops_reason = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
+  if drops_reason and not def.is_hidden then mistakes.warn_of_false(def, message[1]) end
   instance.fields = false
   if instance.new_timers then dropped.check(instance, message[1]) end
   if instance.is_deleted then

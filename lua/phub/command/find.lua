@@ -5,6 +5,7 @@ local fields = require "phub.find.fields"
 local json = require "phub.inspect.json"
 local out = require "phub.command.base.print"
 local pages = require "phub.command.base.pages"
+local spelling = require "phub.internal.spelling"
 
 local MOST_COLUMNS = 1000
 
@@ -57,13 +58,32 @@ local function print_table(rows, columns, is_csv)
   for _, line in ipairs(lines) do out.line(table.concat(line, ",") .. "\r") end
 end
 
+-- Says which conditions are probably why nothing was found.
+---@param given table
+---@param node phub.command.link
+local function explain_empty(given, node)
+  local declared = given[2] and node:ask { "actor_fields", given[1] } -- nil from a node of 0.7.0
+  for i = 2, #given do
+    local field, operator, word = conditions.split(given[i])
+    if operator == "=" and word:find "^=" then
+      out.complain(("warning: %s looks for the text %q: write FIELD=VALUE with one ="):format(given[i], word))
+    elseif declared and not declared[field] then
+      local closest = spelling.closest(field, declared)
+      local question = closest and (": did you mean %s?"):format(closest) or ""
+      out.complain(("warning: the type %s declares no field %s%s"):format(given[1], field, question))
+    end
+  end
+end
+
+---@param given table
 ---@param node phub.command.link
 ---@param plan phub.find.plan
 ---@param ms number
 ---@return integer?
-local function print_count(node, plan, ms)
+local function print_count(given, node, plan, ms)
   local count, err = pages.count(node, plan, ms)
   if not count then return command.failed(err --[[@as phub.error]]) end
+  if count == 0 then explain_empty(given, node) end
   out.line(tostring(count))
 end
 
@@ -83,9 +103,10 @@ local function run(given, node)
   if not plan then return command.misused(assert(err).message) end
   err = select(2, node:ask { "actor_version", given[1] })
   if err then return command.failed(err) end
-  if given.count then return print_count(node, plan, seconds * 1000) end
-  local all = {}
+  if given.count then return print_count(given, node, plan, seconds * 1000) end
+  local all, is_empty = {}, true
   local function take(rows)
+    is_empty = is_empty and not rows[1]
     for _, row in ipairs(rows) do
       if given.json then
         local shown = json.object(fields.pick(row.fields, wanted.select))
@@ -97,6 +118,7 @@ local function run(given, node)
   end
   err = select(2, pages.read(node, plan, most, seconds * 1000, take))
   if err then return command.failed(err) end
+  if is_empty then explain_empty(given, node) end
   if not given.json then return print_table(all, wanted.select or columns_of(all), given.csv) end
 end
 

@@ -35,7 +35,7 @@ local function counted(count, noun) return ("%d %s%s"):format(count, noun, count
 ---@param given table
 ---@return integer
 local function run(given)
-  local counts, specs = { error = 0, warning = 0, unchecked = 0 }, {}
+  local counts, specs = { error = 0, warning = 0, note = 0, unchecked = 0 }, {}
   local function report(severity, kind, text, spec)
     counts[severity] = counts[severity] + 1
     specs[#specs + 1] = spec

@@ -102,6 +102,22 @@ function find.step(name, type_name, given)
   return require "phub.gen_server".step(name .. " " .. type_name, read)
 end
 
+--- For commands: the fields that a type declares in `state`, `defaults` and `index`. Its actors may have others.
+---@param type_name string
+---@return table<string, true>
+function find.declared_fields(type_name)
+  local declared = {}
+  for _, def in ipairs(catalog.types()) do
+    if def.name == type_name then
+      for field in pairs(def.state) do declared[tostring(field)] = true end
+      for _, index in ipairs(def.index or {}) do
+        for _, field in ipairs(index) do declared[field] = true end
+      end
+    end
+  end
+  return declared
+end
+
 --- For commands: the `state_version` of a type that this node declares.
 ---@param type_name string
 ---@return integer?, phub.error?

@@ -93,7 +93,9 @@ local function actor_endpoint(method, segments, plan)
   local is_get = method == "GET" or method == "HEAD"
   if segments == 2 then
     if is_get then return endpoints.view end
-    return nil, response.wrong_method "GET, HEAD"
+    local refusal = response.wrong_method "GET, HEAD"
+    refusal.failure.hint = "GET /TYPE/NAME reads a view. To call a method, use POST /TYPE/NAME/METHOD"
+    return nil, refusal
   elseif segments ~= 3 then
     return nil, response.not_found(NO_PATH)
   elseif plan and plan.is_reader then
@@ -202,6 +204,7 @@ local function answer(request, config)
   if path and query then
     request.query = query
     local reply = dispatch(request, config, path)
+    if config.is_local then reply = response.with_hint(reply) end
     return config.is_dev and response.with_cause(reply) or reply
   end
   if request.method == "OPTIONS" and not (path and patterns.methods_of(path)) then return PREFLIGHT end

@@ -1,4 +1,5 @@
 -- The handlers of a hub, by key: checked, sorted, and made into what the core calls (lua/src/hubs/hook.c).
+local advice = require "phub.internal.advice"
 local core = require "phub.core"
 local schema = require "phub.internal.schema"
 local hook = require "phub.hook"
@@ -160,7 +161,7 @@ end
 ---@param key string
 ---@return string
 function handlers.key(key)
-  local real = hook[key]
+  local real = rawget(hook, key)
   return type(real) == "string" and real or key
 end
 
@@ -178,10 +179,11 @@ end
 ---@param one? boolean  it takes a single handler
 ---@return function
 function handlers.registers(name, one)
-  return function(hub, key, given)
+  local function register(hub, key, given)
     local alive, err = schema.hub(name, hub)
     key = handlers.check_key(name, key)
     if type(given) ~= "table" then schema.argerror(3, name, "table", given) end
+    if not alive and type(hub) == "string" then advice.failed(err --[[@as phub.error]]) end
     if not alive then return nil, err end
     local list, i, field, message = handlers.add(key, handlers.of(hub, key), one and { given } or given)
     if list then return replace(hub, key, list) end
@@ -189,6 +191,8 @@ function handlers.registers(name, one)
     local place = one and tostring(field) or ("[%d]%s"):format(i, field and "." .. tostring(field) or "")
     return core.refuse("invalid_option", place, message)
   end
+  advice.add_statement(register, name)
+  return register
 end
 
 --- A function that takes a hub, a key and ids of handlers, which it cancels; unknown ones are no error.

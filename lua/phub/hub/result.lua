@@ -19,8 +19,8 @@ function result.check(name, what, value, err)
   end
   if type(value) == "table" then return value end
   if value == nil and err ~= nil then return nil, err end
-  error(("bad argument #1 to '%s' (%s expected, got %s)"):format(name, what,
-    value == nil and "nil" or type(value)), 3)
+  local hint = value == nil and " (call a result's methods with a colon)" or ""
+  error(("bad argument #1 to '%s' (%s expected, got %s)%s"):format(name, what, type(value), hint), 3)
 end
 
 --- A field of a result that must be a table; else `nil, err`.

@@ -259,6 +259,7 @@ local questions = {
   find = function(_, ...) return require "phub.find".execute(...) end,
   count = function(_, ...) return require "phub.find".execute(...) end,
   actor_version = function(_, name) return require "phub.find".version(name) end,
+  actor_fields = function(_, name) return require "phub.find".declared_fields(name) end,
   build_indexes = function(_, drops) return require "phub.find.indexes".build(drops) end,
   find_here = function(_, ...) return require "phub.find.scan".here(...) end,
   count_here = function(_, ...) return require "phub.find.scan".here(...) end,

@@ -34,6 +34,17 @@ local function shortened(text)
   return text:sub(1, ERROR_BYTES):gsub("[\xC0-\xFF][\x80-\xBF]*$", "") .. "..."
 end
 
+--- A traceback with only the program's frames, unless it has none.
+---@param traceback string
+---@return string
+function causes.trim(traceback)
+  local kept = {}
+  for frame in traceback:gmatch "\n\t[^\n]*" do
+    if place_in(frame) then table.insert(kept, frame) end
+  end
+  return kept[1] and "stack traceback:" .. table.concat(kept) or traceback
+end
+
 --- The program's line that the error names, or else its first line in the traceback.
 ---@param reason any  of an exit
 ---@return string?

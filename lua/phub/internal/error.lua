@@ -47,6 +47,7 @@ function Error:__tostring()
 end
 
 core.object(1, Error)
+require "phub.internal.advice"
 
 local err = {}
 

@@ -1,5 +1,7 @@
 -- The options of phub.node.start: what they mean, their defaults, and whether they are right.
 local core = require "phub.core"
+local program = require "phub.internal.program"
+local schema = require "phub.internal.schema"
 
 ---@class phub.node.options
 ---@field name string  "short@host"
@@ -260,6 +262,7 @@ end
 ---@param options table
 ---@return phub.node.options?, phub.error?
 function node_options.complete(options)
+  if program.is_phub_module(options) then return wrong("self", schema.USE_A_DOT) end
   local o = {}
   for k, v in pairs(DEFAULTS) do o[k] = v end
   for k, v in pairs(options) do

@@ -53,15 +53,33 @@ function program.place_of(fn)
   return ("%s:%d"):format(info.short_src, info.linedefined)
 end
 
+local function log_once(kind, place, format, ...)
+  local prefix = place and place .. ": " or ""
+  if warned[prefix .. format] then return end
+  warned[prefix .. format] = true
+  core.log("warn", prefix .. format:format(...), kind)
+end
+
 --- Logs a warning about a line of the program, unless this node has logged one of that kind for that line.
 ---@param place string?
 ---@param format string  identifies the kind of warning
 ---@param ... any
-function program.warn_once(place, format, ...)
-  local prefix = place and place .. ": " or ""
-  if warned[prefix .. format] then return end
-  warned[prefix .. format] = true
-  core.log("warn", prefix .. format:format(...))
+function program.warn_once(place, format, ...) log_once(nil, place, format, ...) end
+
+--- The same for a line that may be meant as it is. Such a warning fails no simulation.
+---@param place string?
+---@param format string
+---@param ... any
+function program.advise(place, format, ...) log_once("advice", place, format, ...) end
+
+--- True for one of phub's modules, which a call with a colon passes as the first argument.
+---@param value any
+---@return boolean
+function program.is_phub_module(value)
+  for name, module in core.unordered_next, package.loaded do
+    if rawequal(module, value) and type(name) == "string" and name:find "^phub%f[.\0]" then return true end
+  end
+  return false
 end
 
 return program

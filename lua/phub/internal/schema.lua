@@ -3,8 +3,12 @@
 -- A rule is a function that answers nil for a value it accepts, else what it expected.
 local callable = require "phub.internal.callable"
 local core = require "phub.core"
+local program = require "phub.internal.program"
 
 local schema = {}
+
+local USE_A_COLON = " (write hub:name(...) with a colon, or phub.name(hub, ...) with a dot)"
+schema.USE_A_DOT = "call this function with a dot, not a colon"
 
 ---@alias phub.schema.rule fun(value: any): string?
 
@@ -96,8 +100,10 @@ end
 function schema.check(t, rules)
   for key, value in next, t do
     local rule = rules[key]
+    local wanted = rule and rule(value)
+    local is_wrong = wanted or not rule
+    if is_wrong and program.is_phub_module(t) then return "self", schema.USE_A_DOT end
     if not rule then return key, "unknown" end
-    local wanted = rule(value)
     if wanted then return key, ("%s expected, got %s"):format(wanted, schema.show(value)) end
   end
 end
@@ -126,8 +132,10 @@ end
 ---@param level? integer  whose line the message names; default: the caller of the function that calls this
 function schema.argerror(n, name, wanted, value, level)
   level = level or 3
-  error(("bad argument #%d to '%s' (%s expected, got %s)"):format(place_of(n, name, level), name, wanted,
-    value == nil and "nil" or type(value)), level)
+  local hint = n == 1 and program.is_phub_module(value) and " (" .. schema.USE_A_DOT .. ")" or ""
+  if n == 1 and core.hub_methods[name] and wanted == "hub or its id" then hint = USE_A_COLON end
+  error(("bad argument #%d to '%s' (%s expected, got %s)%s"):format(place_of(n, name, level), name, wanted,
+    value == nil and "nil" or type(value), hint), level)
 end
 
 --- Raises, as `schema.argerror` does, unless the argument is a list of strings.

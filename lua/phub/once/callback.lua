@@ -15,6 +15,7 @@ local journal = require "phub.once.replay.journal"
 local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
 local runs = require "phub.once.base.run"
+local server_advice = require "phub.internal.server_advice"
 local values = require "phub.once.base.values"
 
 local callback = {}
@@ -31,6 +32,7 @@ local function call_module(self, message, value)
   local fn = self.module[name]
   if not fn then
     if name ~= "handle_info" then error("the module has no function " .. name, 0) end
+    if type(value) ~= "table" or value[1] ~= "EXIT" and value[1] ~= "DOWN" then server_advice.drops(self.module) end
     return core.noreply
   end
   if name ~= "handle_call" then return core.noreply, (fn(self.state, value)) end

@@ -31,7 +31,8 @@ local ROLLED_BACK = "the callback has failed, and has had no effect"
 local SUSPENDED = "the callback has failed after an effect: it is suspended, and may complete later"
 
 local function traceback_of(reason)
-  return type(reason) == "table" and reason[1] == "error" and type(reason[3]) == "string" and "\n" .. reason[3] or ""
+  local has_traceback = type(reason) == "table" and reason[1] == "error" and type(reason[3]) == "string"
+  return has_traceback and "\n" .. causes.trim(reason[3]) or ""
 end
 
 local function roll_back(self, reason, at_once)

@@ -4,6 +4,7 @@
 -- never fails: options are kept as given and checked by `phub.start_link`. What options there are
 -- is declared beside the strategy's code, in core/hub/strategies/.
 local core = require "phub.core"
+local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local methods = require "phub.strategy.methods"
 local sorted_keys = require "phub.internal.sorted_keys"
@@ -22,7 +23,7 @@ core.object(0, of_strategies)
 
 local function with_defaults(given, defaults)
   if given == nil then given = {} end
-  if type(given) ~= "table" then return given end
+  if type(given) ~= "table" or program.is_phub_module(given) then return given end -- `wrong` refuses these
   local options = {}
   for name, value in pairs(defaults) do
     options[name] = value

@@ -1,6 +1,7 @@
 -- Strategies of the user's own: tables with a name and the methods of their kind (lua/src/strategy/own.c calls them).
 local core = require "phub.core"
 local process = require "phub.process"
+local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local sorted_keys = require "phub.internal.sorted_keys"
 
@@ -85,6 +86,18 @@ local function wrong(given, rules, required)
   end
 end
 
+local IS_AFTER_HUB = { ids = true, id = true, specs = true, nodes = true, node = true, children = true }
+
+-- Every method gets `self` and then the hub.
+local function warn_of_dots(kind, given)
+  for _, field in ipairs(sorted_keys(kinds[kind].must)) do
+    local fn = given[field]
+    if program.has_function(fn) and (debug.getlocal(fn, 1) == "hub" or IS_AFTER_HUB[debug.getlocal(fn, 2)]) then
+      program.advise(program.place_of(fn), "define %s with a colon: its parameters begin with self and hub", field)
+    end
+  end
+end
+
 --- What is wrong with a strategy: a field and a message, or nothing.
 ---@param kind string
 ---@param given table
@@ -95,6 +108,7 @@ function own.wrong(kind, given)
   if not field then field, message = wrong(given, common) end
   if not field then field, message = wrong(given, kinds[kind].must, true) end
   if not field then field, message = wrong(given, kinds[kind].may) end
+  if not field then warn_of_dots(kind, given) end
   return field, message
 end
 

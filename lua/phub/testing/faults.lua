@@ -1,4 +1,6 @@
 -- Faults by the seed: what happens to which node, when, and for how long.
+local errors = require "phub.testing.errors"
+
 local faults = {}
 
 ---@class phub.testing.faults
@@ -108,7 +110,7 @@ function Faults:begin(kind, node)
 end
 
 local function fail(field, expected, value)
-  error(("bad argument #1 to 'faults' (%s: %s expected, got %s)"):format(field, expected, tostring(value)), 4)
+  errors.fail("bad argument #1 to 'faults' (%s: %s expected, got %s)", field, expected, tostring(value))
 end
 
 -- n, kinds and nodes

@@ -102,6 +102,7 @@ end
 ---@return phub.testing.cluster
 function testing.cluster(options)
   if options ~= nil and type(options) ~= "table" then schema.argerror(1, "cluster", "table", options) end
+  if options == testing then error("bad argument #1 to 'cluster' (" .. schema.USE_A_DOT .. ")", 2) end
   local o = { nodes = 3, seed = current or chosen or 1, timeout = 60000, node = {} }
   for key, value in pairs(options or {}) do
     if not CHECKS[key] then fail(tostring(key), "an option of testing.cluster", value) end

@@ -36,6 +36,8 @@ typedef struct lph_hub {
 lph_hub *lph_hub_arg(lua_State *L, lph_ctx *ctx, int arg);
 lph_hub *lph_hub_to(lua_State *L, lph_ctx *ctx, int idx); /* NULL for another type too */
 int lph_no_hub(lua_State *L);                             /* nil, err: of the hub in argument 1 */
+/* As luaL_typeerror, for a function that takes a hub first. It also notices a dot for a colon. */
+void lph_refuse_argument(lua_State *L, int arg, const char *expected);
 /* nil, err: what the core has answered for this hub (NULL: it has ended). One that stands apart is
  * alive, and says which strategy it lacks. */
 int lph_hub_error(lua_State *L, const lph_hub *hub, int err);

@@ -1,5 +1,7 @@
 /* Hubs and child ids as arguments, and the errors that refuse them. */
 #include "arguments/arguments.h"
+#include "context/context.h"
+#include "values/advice.h"
 
 lph_hub *lph_hub_to(lua_State *L, lph_ctx *ctx, int idx) {
   if (lua_type(L, idx) == LUA_TSTRING) {
@@ -16,17 +18,46 @@ bool lph_hub_is(lua_State *L, int idx) {
   return luaL_testudata(L, idx, LPH_HUB) != NULL;
 }
 
+/* `hub.call(id, message)` lacks its first argument, and `phub:call(...)` has one too many. */
+static bool lacks_hub(lua_State *L) {
+  return !lph_hub_is(L, 1) && !lph_hub_to(L, lph_of(L), 1);
+}
+
+void lph_refuse_argument(lua_State *L, int arg, const char *expected) {
+  if (!lacks_hub(L)) luaL_typeerror(L, arg, expected);
+  const char *got = luaL_getmetafield(L, arg, "__name") == LUA_TSTRING ? lua_tostring(L, -1)
+                                                                       : luaL_typename(L, arg);
+  luaL_argerror(L, arg,
+                lua_pushfstring(L,
+                                "%s expected, got %s) (write hub:name(...) with a colon, or "
+                                "phub.name(hub, ...) with a dot",
+                                expected, got));
+}
+
 lph_hub *lph_hub_arg(lua_State *L, lph_ctx *ctx, int arg) {
   lph_main_turn(ctx, L);
   lph_hub *hub = lph_hub_to(L, ctx, arg);
   if (!hub && lua_type(L, arg) != LUA_TSTRING && !lph_hub_is(L, arg))
-    luaL_typeerror(L, arg, "hub or its id");
+    lph_refuse_argument(L, arg, "hub or its id");
   return hub;
+}
+
+static bool is_child_id(lua_State *L, int idx) {
+  size_t n;
+  const char *id = lua_type(L, idx) == LUA_TSTRING ? lua_tolstring(L, idx, &n) : NULL;
+  ph_node *node = lph_node(lph_of(L));
+  for (ph_hub *h = NULL; id && (h = ph_node_hub_next(node, h));)
+    if (ph_hub_find(h, id, n)) return true;
+  return false;
 }
 
 int lph_no_hub(lua_State *L) {
   const lph_hub *ended = luaL_testudata(L, 1, LPH_HUB);
-  return lph_error(L, PH_ENOTALIVE, "no such hub: %.255s", ended ? ended->id : lua_tostring(L, 1));
+  if (ended) return lph_error(L, PH_ENOTALIVE, "no such hub: %.255s", ended->id);
+  lph_error(L, PH_ENOTALIVE, "no such hub: %.255s%s", lua_tostring(L, 1),
+            is_child_id(L, 1) ? ". That is a child: call a hub's methods with a colon" : "");
+  lph_note_failure(L, PH_ENOTALIVE);
+  return 2;
 }
 
 int lph_ruined_error(lua_State *L, const char *id) {
@@ -55,7 +86,7 @@ void lph_hub_push(lua_State *L, lph_hub *hub) {
 }
 
 const char *lph_id_arg(lua_State *L, int arg, size_t *len) {
-  luaL_checktype(L, arg, LUA_TSTRING); /* a number would do for luaL_checklstring */
+  if (lua_type(L, arg) != LUA_TSTRING) lph_refuse_argument(L, arg, "string"); /* also a number */
   return lua_tolstring(L, arg, len);
 }
 

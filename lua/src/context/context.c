@@ -1,6 +1,8 @@
 /* Access to the context of a Lua state. */
 #include "context/context.h"
 
+#include <string.h>
+
 const char lph_context_key = 0, lph_waiting_key = 0, lph_simulated_key = 0;
 int lph_fork_generation;
 
@@ -59,4 +61,26 @@ void lph_pushfunction(lph_ctx *ctx, lua_State *L, lua_CFunction fn) {
 void lph_setfuncs(lph_ctx *ctx, lua_State *L, const luaL_Reg *fns) {
   lua_pushlightuserdata(L, ctx);
   luaL_setfuncs(L, fns, 1);
+}
+
+bool lph_is_callable(lua_State *L, int idx) {
+  int type = lua_type(L, idx);
+  if (type != LUA_TTABLE) return type == LUA_TFUNCTION;
+  if (luaL_getmetafield(L, idx, "__call") == LUA_TNIL) return false;
+  lua_pop(L, 1);
+  return true;
+}
+
+void lph_check_callable(lua_State *L, int arg) {
+  if (lph_is_callable(L, arg)) return;
+  lph_check_dot(L, arg);
+  luaL_typeerror(L, arg, "function");
+}
+
+void lph_check_dot(lua_State *L, int arg) {
+  lua_Debug ar;
+  if (arg != 1 || !lua_istable(L, 1) || !lua_getstack(L, 0, &ar)) return;
+  lua_getinfo(L, "n", &ar);
+  if (strcmp(ar.namewhat, "method") == 0)
+    luaL_argerror(L, 1, "call this function with a dot, not a colon");
 }

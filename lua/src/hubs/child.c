@@ -5,6 +5,7 @@
 #include "hubs/once.h"
 #include "hubs/starter.h"
 #include "process/once.h"
+#include "values/advice.h"
 
 typedef struct starting {
   ph_list list; /* lph_hub.starts */
@@ -75,7 +76,10 @@ static int prepare(lua_State *L) {
     return lph_error(L, PH_EINCOMPATIBLE, "%s", lph_once_impossible);
   if (s->exactly_once) lph_once_begin(st->ctx);
   int n = push_function(L, st, s->entry);
-  return st->lacks ? n : n + push_args(st->ctx, L, s);
+  if (st->lacks) return n;
+  int nargs = push_args(st->ctx, L, s);
+  lph_check_start_function(L, nargs);
+  return n + nargs;
 }
 
 /* nil and why, or nothing */
@@ -108,6 +112,16 @@ static void answer(starting *st, ph_pid pid, ph_bytes *reason) {
     ph_bytes_unref(lph_env(ctx), reason);
 }
 
+/* The failure of a first start goes only into its result, which a program may never read. */
+static void explain_failure(const starting *st, lua_State *L, int status, int n) {
+  bool has_reason = status == LPH_FAILED || (status == LPH_DONE && n >= 2 && lua_isnil(L, 1));
+  if (!has_reason || !st->hub || !st->hub->h || !lua_checkstack(L, 3)) return;
+  if (!ph_hub_is_first_start(st->hub->h, st->token)) return;
+  lua_pushvalue(L, status == LPH_FAILED ? 1 : 2);
+  status == LPH_DONE ? lua_pushvalue(L, n + 1) : lua_pushnil(L);
+  lph_advise(L, "start_failed", 2);
+}
+
 static void started(lph_ctx *ctx, void *arg, lua_State *L, int status, int n) {
   starting *st = arg;
   ph_bytes *reason;
@@ -119,6 +133,7 @@ static void started(lph_ctx *ctx, void *arg, lua_State *L, int status, int n) {
     return;
   }
   ph_pid pid = lph_start_result(ctx, L, status, n, NULL, &reason);
+  explain_failure(st, L, status, n);
   if (status == LPH_ABANDONED && st->begun) { /* the hub stops it like any other child */
     pid = st->begun;
     ph_bytes_unref(lph_env(ctx), reason);

@@ -65,6 +65,11 @@ void lph_msg_open(lua_State *L) {
   lua_pop(L, 1);
 }
 
+static int route_error(lua_State *L, const lph_hub *hub, int err) {
+  if (err != PH_ENOCHILD) return lph_hub_error(L, hub, err);
+  return lph_error(L, err, "%s: %.255s", ph_err_text(err), lua_tostring(L, A_ID));
+}
+
 static bool has_spec(lua_State *L) {
   return lua_type(L, A_SPEC) == LUA_TTABLE;
 }
@@ -180,8 +185,8 @@ static int wait_xon(lua_State *L, lph_task *t, ph_pid pid, uint64_t due, lua_KFu
 static lph_hub *check_args(lua_State *L, lph_ctx *ctx) {
   lph_hub *hub = lph_hub_arg(L, ctx, A_HUB);
   int type = lua_type(L, A_ID);
-  luaL_argexpected(L, type == LUA_TSTRING || type == LUA_TTABLE, A_ID, "child id or spec");
-  luaL_argexpected(L, !lua_isnoneornil(L, A_MSG), A_MSG, "message (not nil)");
+  if (type != LUA_TSTRING && type != LUA_TTABLE) lph_refuse_argument(L, A_ID, "child id or spec");
+  if (lua_isnoneornil(L, A_MSG)) lph_refuse_argument(L, A_MSG, "message (not nil)");
   return hub;
 }
 
@@ -394,7 +399,7 @@ static int unrouted(lua_State *L, lph_ctx *ctx, const waiting *w) {
   const ph_row *row = hub && err == PH_ETIMEOUT ? ph_hub_find(hub->h, id, n) : NULL;
   const char *why = row ? ph_row_waiting(hub->h, row) : NULL;
   if (!row && hub && err == PH_ETIMEOUT && ph_hub_partitioned(hub->h)) why = "partitioned";
-  if (!why) return lph_hub_error(L, hub, err);
+  if (!why) return route_error(L, hub, err);
   if (strcmp(why, "node_down") == 0) {
     push_mapping(L, hub->h, row);
     lph_error(L, err, "the child waits for node %s", lua_tostring(L, -1));
@@ -429,7 +434,7 @@ static int call_route(lua_State *L, lph_ctx *ctx, lph_hub *hub, ph_pid dead, uin
   if (!err) return call_pid(L, ctx, hub, pid, due);
   if (err == PH_EAGAIN || (err == PH_ENOCHILD && has_spec(L)))
     return route_wait(L, ctx, hub, dead, due, call_routed);
-  return lph_hub_error(L, hub, err);
+  return route_error(L, hub, err);
 }
 
 static int call_committed(lua_State *L, int status, lua_KContext k) {
@@ -476,7 +481,7 @@ int lph_hub_call(lua_State *L) {
 static int stop_routed(lua_State *L, int status, lua_KContext k) {
   (void)status, (void)k;
   const waiting *w = lua_touserdata(L, A_ROUTE);
-  if (w->err) return lph_hub_error(L, lph_hub_to(L, lph_get(L), A_HUB), w->err);
+  if (w->err) return route_error(L, lph_hub_to(L, lph_get(L), A_HUB), w->err);
   return lph_server_stop(L, w->pid);
 }
 
@@ -489,7 +494,7 @@ int lph_hub_stop(lua_State *L) {
   if (!hub) return lph_no_hub(L);
   int err = ph_hub_where(hub->h, id, n, &pid);
   if (err == PH_EAGAIN) return route_wait(L, ctx, hub, 0, PH_NEVER, stop_routed);
-  return err ? lph_hub_error(L, hub, err) : lph_server_stop(L, pid);
+  return err ? route_error(L, hub, err) : lph_server_stop(L, pid);
 }
 
 /* ---- Is there such a child? ------------------------------------------------------------------ */
@@ -608,7 +613,7 @@ static int post_route(lua_State *L, lph_ctx *ctx, lph_hub *hub, uint64_t due) {
   const char *id = lua_tolstring(L, A_ID, &n);
   int err = ph_hub_where(hub->h, id, n, &pid);
   if (err && err != PH_EAGAIN && (err != PH_ENOCHILD || !has_spec(L)))
-    return lph_hub_error(L, hub, err);
+    return route_error(L, hub, err);
   bool surely = !pid && !lph_can_wait(L, ctx); /* then the hub keeps it, whatever it knows */
   bool holds = lph_must_hold(ctx) && pid != ctx->cur->self;
   if (holds && !pid && !surely && !ph_hub_find(hub->h, id, n))

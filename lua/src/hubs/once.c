@@ -545,7 +545,7 @@ static int step(lua_State *L) {
   if (is_named)
     luaL_argcheck(L, lua_rawlen(L, 1) > 0 && lua_rawlen(L, 1) <= MOST_NAME, 1,
                   "a name of 1 to 255 bytes expected");
-  luaL_checktype(L, fn, LUA_TFUNCTION);
+  lph_check_callable(L, fn);
   luaL_argcheck(L, lua_gettop(L) == fn, fn + 1,
                 "a step takes no arguments: wrap the call in a function");
   if (!is_named) {

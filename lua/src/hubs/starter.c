@@ -1,15 +1,24 @@
 #include "hubs/starter.h"
 
 #include "process/lsched.h"
+#include "values/advice.h"
 
 #include <stdio.h>
 #include <string.h>
+
+/* A message handler: the line that has failed is gone once the error is raised again. */
+static int explain_load_error(lua_State *L) {
+  lua_pushvalue(L, 1);
+  lph_advise(L, "load_failed", 1);
+  return 1;
+}
 
 /* Pushes the module [-0, +1]; false, with nothing pushed, when there is none. */
 static bool push_module(lua_State *L, const char *name, size_t n, char why[LPH_TEXT]) {
   luaL_getsubtable(L, LUA_REGISTRYINDEX, LUA_LOADED_TABLE);
   lua_pushlstring(L, name, n);
-  if (lua_rawget(L, -2) != LUA_TNIL) {
+  lua_rawget(L, -2);
+  if (lua_toboolean(L, -1)) { /* as for require, false is not loaded */
     lua_remove(L, -2);
     return true;
   }
@@ -21,7 +30,11 @@ static bool push_module(lua_State *L, const char *name, size_t n, char why[LPH_T
   lua_pushliteral(L, "' not found:");
   lua_concat(L, 3);
   lua_insert(L, -3);
-  if (lua_pcall(L, 1, 1, 0) == LUA_OK) {
+  lua_pushcfunction(L, explain_load_error);
+  lua_insert(L, -3);
+  int status = lua_pcall(L, 1, 1, -3);
+  lua_remove(L, -2);
+  if (status == LUA_OK) {
     lua_remove(L, -2);
     return true;
   }
@@ -38,16 +51,29 @@ int lph_start_push(lua_State *L, const char *module, size_t module_len, const ch
   int top = lua_gettop(L);
   luaL_checkstack(L, 8, NULL);
   if (!push_module(L, module, module_len, why)) return PH_ENOMODULE;
+  bool is_table = lua_istable(L, -1);
   lua_pushlstring(L, function, function_len);
-  if (lua_istable(L, -2) && lua_gettable(L, -2) == LUA_TFUNCTION) {
+  if (is_table && lua_gettable(L, -2) != LUA_TNIL && lph_is_callable(L, -1)) {
     lua_replace(L, top + 1);
     lua_settop(L, top + 1);
     return 0;
   }
   lua_settop(L, top);
-  snprintf(why, LPH_TEXT, "module %.*s has no function '%.*s'", (int)module_len, module,
-           (int)function_len, function);
+  snprintf(why, LPH_TEXT, "module %.*s has no function '%.*s'%s", (int)module_len, module,
+           (int)function_len, function, is_table ? "" : ": its file must return a table");
   return PH_ENOFUNCTION;
+}
+
+void lph_check_start_function(lua_State *L, int nargs) {
+  luaL_checkstack(L, 2, "too many arguments");
+  lua_pushvalue(L, -nargs - 1);
+  const char *first = lua_getlocal(L, NULL, 1);
+  if (!first || strcmp(first, "self") != 0) {
+    lua_pop(L, 1);
+    return;
+  }
+  lua_pushinteger(L, nargs);
+  lph_advise(L, "start_takes_self", 2);
 }
 
 int lph_start_refuse(lua_State *L, int err) {

@@ -10,6 +10,8 @@
  * What the module's code raises while it loads, it raises. */
 int lph_start_push(lua_State *L, const char *module, size_t module_len, const char *function,
                    size_t function_len, char why[LPH_TEXT]);
+/* Warns if the start function below the arguments on the top is defined with a colon. Raises. */
+void lph_check_start_function(lua_State *L, int nargs);
 /* nil and the code, as the results of a `prepare` of lph_start: returns 2 */
 int lph_start_refuse(lua_State *L, int err);
 /* What came of an lph_start, in its `done`: the pid, which may have ended already, and the hub if

@@ -108,8 +108,10 @@ static int start(lua_State *L, bool link) {
   char path[LPH_PATH];
   luaL_checktype(L, 1, LUA_TTABLE);
   lua_settop(L, 3);
-  if (lua_getfield(L, 1, "init") != LUA_TFUNCTION)
+  if (!lph_get_callback(L, 1, "init")) {
+    lph_check_dot(L, 1);
     luaL_argerror(L, 1, "the module has no function init");
+  }
   lua_pop(L, 1);
   int n = read_options(L, 3, &o);
   if (n) return n;
@@ -181,9 +183,17 @@ static bool by_child(lua_State *L, bool spec) {
 
 static int call(lua_State *L, lph_ctx *ctx, uint64_t since, uint64_t due);
 
+/* stack: dest */
+static int no_process(lua_State *L) {
+  char dest[LPH_ID_TEXT];
+  lph_text(L, 1, dest, sizeof dest);
+  return lph_error(L, PH_ENOPROC, "%s: %s", ph_err_text(PH_ENOPROC), dest);
+}
+
 static int answered(lua_State *L, int status, lua_KContext k) {
   (void)status;
-  return lph_wait_reply(L, (lph_task *)k);
+  lph_task *t = (lph_task *)k;
+  return t->err == PH_ENOPROC && !t->reason ? no_process(L) : lph_wait_reply(L, t);
 }
 
 static int call_xon(lua_State *L, int status, lua_KContext k) {
@@ -233,6 +243,7 @@ static int call(lua_State *L, lph_ctx *ctx, uint64_t since, uint64_t due) {
   if (rc == 0 && due == PH_NEVER) lph_circle_log(t);
   if (rc == 0) return lph_wait(L, t, answered);
   ph_msg_free(ctx->sys, m);
+  if (rc == PH_ENOPROC) return no_process(L);
   return rc == PH_EBUSY ? call_later(L, ctx, &to, t->call, due) : lph_error(L, rc, NULL);
 }
 

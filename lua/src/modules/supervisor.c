@@ -61,7 +61,9 @@ static int prepare(lua_State *L) {
     if (err) ph_logf(st->ctx->env, PH_LOG_WARN, "a child's %s", why);
     if (err) return lph_start_refuse(L, err);
   }
-  return 1 + push_args(L, 1);
+  int nargs = push_args(L, 1);
+  lph_check_start_function(L, nargs);
+  return 1 + nargs;
 }
 
 /* The hub is the child's own unless it is somebody's already: then the machine refuses it. */

@@ -10,7 +10,10 @@
 enum { MAX_LIMIT = 1000 * 1000 };
 
 static const char *check_name(lua_State *L, size_t *n) {
-  luaL_checktype(L, 1, LUA_TSTRING);
+  if (lua_type(L, 1) != LUA_TSTRING) {
+    lph_check_dot(L, 1);
+    luaL_typeerror(L, 1, "string");
+  }
   const char *name = lua_tolstring(L, 1, n);
   luaL_argcheck(L, *n > 0 && *n <= PH_MAX_TOPIC, 1, "the name of a topic has 1 to 255 bytes");
   return name;

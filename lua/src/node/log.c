@@ -16,10 +16,12 @@ static int core_log(lua_State *L) {
   int level = luaL_checkoption(L, 1, NULL, levels);
   char line[1000];
   const char *text = luaL_checkstring(L, 2);
+  lua_settop(L, 3);
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &tagger_key) == LUA_TFUNCTION) {
     lua_pushvalue(L, 2);
     lua_pushvalue(L, 1);
-    lua_call(L, 2, 1);
+    lua_pushvalue(L, 3);
+    lua_call(L, 3, 1);
     text = luaL_checkstring(L, -1);
   }
   lph_one_line(line, sizeof line, text);
@@ -27,7 +29,8 @@ static int core_log(lua_State *L) {
   return 0;
 }
 
-/* log_tag_with(fn): `log` writes fn(text, level) in place of its text. fn must not wait. */
+/* log_tag_with(fn): log(level, text[, kind]) writes fn(text, level, kind) in place of its text. fn
+ * must not wait. */
 static int log_tag_with(lua_State *L) {
   lua_settop(L, 1);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &tagger_key);

@@ -54,7 +54,7 @@ static int returned(lua_State *L, int status, lua_KContext k) {
 
 static int undisturbed(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
-  luaL_checktype(L, 1, LUA_TFUNCTION);
+  lph_check_callable(L, 1);
   ctx->undisturbed = true;
   lua_rawgetp(L, LUA_REGISTRYINDEX, &leave_key);
   lua_insert(L, 1);

@@ -2,8 +2,7 @@
 #include <string.h>
 
 #include "process/lsched.h"
-
-static const char warned_key = 0; /* the set of the texts that were logged */
+#include "values/advice.h"
 
 void lph_find_wait(const lph_task *t, lph_wait_place *out) {
   const lph_ctx *ctx = t->ctx;
@@ -26,14 +25,6 @@ typedef struct warning {
   const char *what;
 } warning;
 
-static void push_warned(lua_State *L) {
-  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &warned_key) == LUA_TTABLE) return;
-  lua_pop(L, 1);
-  lua_newtable(L);
-  lua_pushvalue(L, -1);
-  lua_rawsetp(L, LUA_REGISTRYINDEX, &warned_key);
-}
-
 static const char *push_text(lua_State *L, const warning *w) {
   const lph_wait_place *at = w->place;
   if (at->line == 0)
@@ -44,14 +35,11 @@ static const char *push_text(lua_State *L, const warning *w) {
 
 /* stack: warning */
 static int warn_once(lua_State *L) {
-  push_warned(L);
-  const char *text = push_text(L, lua_touserdata(L, 1));
-  if (lua_getfield(L, 2, text) != LUA_TNIL) return 0;
-  lua_pushboolean(L, 1);
-  lua_setfield(L, 2, text);
-  ph_logf(lph_of(L)->env, PH_LOG_WARN,
-          "%s. Wait for it with process.wrap or phub.coroutine, or poll it with phub.future.resume",
-          text);
+  push_text(L, lua_touserdata(L, 1));
+  lua_pushliteral(
+      L, ". Wait for it with process.wrap or phub.coroutine, or poll it with phub.future.resume");
+  lua_concat(L, 2);
+  lph_advise(L, "warn", 1);
   return 0;
 }
 

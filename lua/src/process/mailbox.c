@@ -4,6 +4,7 @@
 
 #include "preempt/pieces.h"
 #include "process/outbox.h"
+#include "values/advice.h"
 
 enum {
   SEND_TIMEOUT = 5000,
@@ -24,7 +25,11 @@ static int send_to(lph_ctx *ctx, const lph_dest *to, ph_msg *m) {
 
 static int unsent(lua_State *L, const lph_dest *to, int rc) {
   if (rc == PH_ENOPROC) return lph_error(L, rc, "no process is registered as '%s'", to->name);
-  return lph_error(L, rc, NULL);
+  if (!to->err) return lph_error(L, rc, NULL);
+  lua_rawgeti(L, 1, 2); /* of { name, node } */
+  lph_error(L, rc, "%s: %.255s", ph_err_text(rc), lua_tostring(L, -1));
+  lph_note_failure(L, rc);
+  return 2;
 }
 
 /* The stack of one that waits: dest, message, -, sender. The message is packed again when there is
@@ -432,14 +437,14 @@ static int receive_in_thread(lua_State *L, lph_ctx *ctx, uint64_t ms) {
 
 static int process_receive(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
-  if (lua_type(L, 1) != LUA_TFUNCTION && lua_gettop(L) < 2) {
+  if (!lph_is_callable(L, 1) && lua_gettop(L) < 2) {
     uint64_t check = lph_check_ms(L, 1, 0); /* receive(timeout) */
     (void)check;
     lua_settop(L, 1);
     lua_pushnil(L);
     lua_insert(L, 1);
   } else if (!lua_isnil(L, 1)) {
-    luaL_checktype(L, 1, LUA_TFUNCTION);
+    lph_check_callable(L, 1);
   }
   uint64_t ms = lph_check_ms(L, 2, UINT64_MAX);
   lua_settop(L, 2);

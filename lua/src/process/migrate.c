@@ -62,7 +62,7 @@ static int migrated(lua_State *L, int status, lua_KContext k) {
   if (!lua_toboolean(L, AT_MIGRATED) && !lua_isnil(L, AT_REASON)) return refuse_for_failure(L, t);
   if (!lua_isnil(L, AT_MIGRATED)) lua_copy(L, AT_MIGRATED, AT_RECEIVED);
   check_serialisable(L, t, AT_RECEIVED);
-  if (lua_getfield(L, AT_MODULE, "alter_handover_state") != LUA_TFUNCTION) {
+  if (!lph_get_callback(L, AT_MODULE, "alter_handover_state")) {
     lua_settop(L, AT_RECEIVED);
     return 1;
   }
@@ -78,7 +78,7 @@ static int migrate(lua_State *L) {
   uint32_t from = version_of(t->request);
   lph_slot_push(t->ctx, L, t->proc->module->slot);
   if (from > t->proc->module->version) return refuse(L, t, "only newer code can use the state");
-  if (lua_getfield(L, AT_MODULE, "migrate_state") != LUA_TFUNCTION)
+  if (!lph_get_callback(L, AT_MODULE, "migrate_state"))
     return refuse(L, t, "the module has no function migrate_state");
   /* Cancelling a saved timer then tells whether it was running. Only a durable instance is
    * sure to end if the migration of its first state fails. */
@@ -93,7 +93,7 @@ static bool is_dropped(lua_State *L, const lph_task *t) {
   const lph_module *module = t->proc->module;
   if (t->request->cls != PH_C_MERGE || version_of(t->request) > module->version) return false;
   lph_slot_push(t->ctx, L, module->slot);
-  bool merges = lua_getfield(L, -1, "alter_handover_state") == LUA_TFUNCTION;
+  bool merges = lph_get_callback(L, -1, "alter_handover_state");
   lua_pop(L, 2);
   return !merges;
 }

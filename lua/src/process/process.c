@@ -33,7 +33,7 @@ static int unspawn(lua_State *L, lph_proc *lp, int rc) {
 
 /* stack: fn, args... -> the process, or NULL with nil, err on the stack */
 static lph_proc *spawn(lua_State *L, lph_ctx *ctx) {
-  luaL_checktype(L, 1, LUA_TFUNCTION);
+  lph_check_callable(L, 1);
   int n = lua_gettop(L);
   luaL_checkstack(L, n + 8, "too many arguments");
   lua_pushvalue(L, 1);

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "process/lsched.h"
+#include "values/advice.h"
 
 static const char os_exit_key = 0, leave_key = 0, trace_key = 0, ending_key = 0,
                   ending_meta_key = 0;
@@ -352,7 +353,7 @@ static int run_ended(lph_ctx *ctx, lua_State *L) {
 static int run_spawn(lph_ctx *ctx, lua_State *L) {
   int n = lua_gettop(L);
   if (n == 0) return 0;
-  luaL_checktype(L, 1, LUA_TFUNCTION);
+  lph_check_callable(L, 1);
   luaL_checkstack(L, n + 4, "too many arguments");
   lua_pushvalue(L, 1);
   for (int i = 2; i <= n; i++) {
@@ -390,6 +391,10 @@ static int core_run(lua_State *L) {
   if (ctx->run_n == -1) {
     lua_pushvalue(L, -2);
     lua_rawsetp(L, LUA_REGISTRYINDEX, &trace_key);
+    lua_pushvalue(L, -1);
+    lua_pushvalue(L, -3);
+    lph_consult(L, "run_failed", 2);
+    if (lua_isnil(L, -1)) lua_pop(L, 1);
     return lua_error(L);
   }
   if (ctx->run_n == -2) return run_ended(ctx, L);

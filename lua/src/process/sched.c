@@ -177,7 +177,7 @@ static int start_over(lua_State *L, int status, lua_KContext k) {
 /* stack: msgh, task, what `prepare` has returned. Behind the results comes what gave them: the
  * function, or nil when these are `prepare`'s own. */
 static int start_prepared(lua_State *L, int status, lua_KContext k) {
-  bool failed = status != LUA_OK && status != LUA_YIELD, calls = lua_isfunction(L, 3);
+  bool failed = status != LUA_OK && status != LUA_YIELD, calls = lph_is_callable(L, 3);
   if (failed) return start_over(L, status, k);
   if (calls)
     lua_pushvalue(L, 3);

@@ -10,6 +10,7 @@
 #include "process/outbox.h"
 #include "process/reply.h"
 #include "process/save.h"
+#include "values/advice.h"
 
 enum { TURN_US = 500, UNTIMED = 8 };
 
@@ -191,6 +192,60 @@ static bool refuses_results(lua_State *L, const lph_task *t) {
   return at && !lph_accepts_state(L, t->proc, AT_STATE, at);
 }
 
+/* The string at idx if it is a tag that OTP's callbacks return, and this one may have meant so. */
+static const char *otp_tag(lua_State *L, const lph_task *t, int idx) {
+  const char *tag = lua_type(L, idx) == LUA_TSTRING ? lua_tostring(L, idx) : "";
+  bool is_tag = strcmp(tag, "noreply") == 0 ||
+                strcmp(tag, t->request->cls == PH_C_CALL ? "reply" : "ok") == 0;
+  return is_tag ? tag : NULL;
+}
+
+/* True for a list of the shape { tag, state }, or { tag, reply, new state } after a call. */
+static bool is_tuple(lua_State *L, const lph_task *t, int idx) {
+  lua_Unsigned length = lua_rawlen(L, idx);
+  if (length != 2) return length == 3 && t->request->cls == PH_C_CALL;
+  lua_rawgeti(L, idx, 2);
+  bool ends_with_state = lua_rawequal(L, -1, AT_STATE);
+  lua_pop(L, 1);
+  return ends_with_state;
+}
+
+/* Warns of `return "noreply", state` and `return { "reply", value, state }`. `type`: of the first
+ * result. */
+static void check_for_tag(lua_State *L, const lph_task *t, int type) {
+  int first = AT_STATE + 1, second = AT_STATE + 2;
+  const char *tag = NULL;
+  if (type == LUA_TSTRING) { /* save.c warns of a durable state that becomes a string */
+    bool is_warned = t->proc->p->saves && t->request->cls != PH_C_CALL;
+    if (!lua_isnil(L, second) && !is_warned) tag = otp_tag(L, t, first);
+  } else if (is_tuple(L, t, first)) {
+    lua_rawgeti(L, first, 1);
+    tag = otp_tag(L, t, -1); /* anchored by the table */
+    lua_pop(L, 1);
+  }
+  if (!tag) return;
+  lua_pushvalue(L, AT_MODULE);
+  lua_pushstring(L, callback_of(t->proc, t->request));
+  lua_pushstring(L, tag);
+  lph_advise(L, "server_returns_tag", 3);
+}
+
+/* Those of handle_call, handle_cast and handle_info. */
+static void take_own_results(lua_State *L, lph_task *t) {
+  int first = AT_STATE + 1, second = AT_STATE + 2;
+  int type = lua_type(L, first);
+  if (type == LUA_TSTRING || type == LUA_TTABLE) check_for_tag(L, t, type);
+  if (t->request->cls != PH_C_CALL) {
+    if (type != LUA_TNIL) take_state(L, t, first);
+  } else if (type == LUA_TTABLE && is_stopping(t->ctx, L, first)) {
+    take_stopping(L, t, first, true);
+  } else {
+    bool is_noreply = type == LUA_TLIGHTUSERDATA && lua_touserdata(L, first) == &lph_noreply_key;
+    if (!is_noreply) send_reply(L, t, first);
+    take_state(L, t, second);
+  }
+}
+
 /* two results after AT_STATE */
 static void take_results(lua_State *L, lph_task *t) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
@@ -211,13 +266,8 @@ static void take_results(lua_State *L, lph_task *t) {
       lph_handed_over(t->proc, t->request);
       if (t->proc->p->saves) ph_hub_merged(t->proc->p);
     }
-  } else if (t->request->cls != PH_C_CALL) {
-    take_state(L, t, first);
-  } else if (is_stopping(t->ctx, L, first)) {
-    take_stopping(L, t, first, true);
   } else {
-    if (lua_touserdata(L, first) != &lph_noreply_key) send_reply(L, t, first);
-    take_state(L, t, second);
+    take_own_results(L, t);
   }
 }
 
@@ -274,7 +324,7 @@ static int terminate(lua_State *L, lph_task *t) {
   ph_ending(lp->p, t->stop, false);
   lua_settop(L, AT_STATE);
   int status = LUA_OK;
-  if (!lp->ended && lua_getfield(L, AT_MODULE, "terminate") == LUA_TFUNCTION) {
+  if (!lp->ended && lph_get_callback(L, AT_MODULE, "terminate")) {
     lua_pushvalue(L, AT_STATE);
     lph_unpack_bytes(t->ctx, L, t->stop);
     status = lua_pcallk(L, 2, 0, AT_MSGH, (lua_KContext)t, terminated);
@@ -298,7 +348,7 @@ static int went_on(lua_State *L, int status, lua_KContext k);
  * has run, and *status says how. */
 static bool saves(lua_State *L, lph_task *t, int *status) {
   lua_settop(L, AT_STATE);
-  if (lua_getfield(L, AT_MODULE, "prepare_handover_state") != LUA_TFUNCTION) {
+  if (!lph_get_callback(L, AT_MODULE, "prepare_handover_state")) {
     save(L, t, AT_STATE);
     return false;
   }
@@ -322,6 +372,15 @@ static void handover_raised(lua_State *L, lph_task *t, int status) {
   lph_report_refusal(t->proc, t->request);
 }
 
+/* An earlier callback may have replaced the state by accident. The error is on the top. */
+static void check_failed_state(lua_State *L) {
+  if (!lua_checkstack(L, 3)) return;
+  lua_pushvalue(L, AT_MODULE);
+  lua_pushvalue(L, AT_STATE);
+  lua_pushvalue(L, -3);
+  lph_advise(L, "server_fails", 3);
+}
+
 /* true: the next message; false: the turn is over (then *out is what the body returns) */
 static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   lph_proc *lp = t->proc;
@@ -337,6 +396,7 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   } else if (failed(status) && ph_msg_hands_over(t->request)) {
     handover_raised(L, t, status);
   } else if (failed(status)) {
+    check_failed_state(L);
     t->stop = reason_of_failure(L, t, status);
   } else if (refuses_results(L, t)) {
     changes = false;
@@ -430,7 +490,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
   } else if (t->proc->p->saves && is_for_dispatcher(L, t)) {
     return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, 0);
   }
-  if (!lph_push_migration(L, t) && lua_getfield(L, AT_MODULE, name) != LUA_TFUNCTION) {
+  if (!lph_push_migration(L, t) && !lph_get_callback(L, AT_MODULE, name)) {
     lua_pop(L, 1);
     if (m->cls == PH_C_SAVE) {
       save(L, t, AT_STATE);
@@ -442,6 +502,9 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     }
     if (!request) {
       ph_logf(ctx->env, PH_LOG_DEBUG, "a gen_server without handle_info ignores a message");
+      if (m->cls != PH_C_INFO && m->cls != PH_C_TIMER) return -1;
+      lua_pushvalue(L, AT_MODULE);
+      lph_advise(L, "server_drops", 1);
       return -1;
     }
     lua_pushstring(L, name);
@@ -580,6 +643,10 @@ static int init_body(lua_State *L) {
 
 lph_proc *lph_server_new(lph_ctx *ctx, lua_State *L, ph_pid parent) {
   lph_module *m = module_get(ctx, L, 1);
+  if (m->refs == 1) {
+    lua_pushvalue(L, 1);
+    lph_advise(L, "server_starts", 1);
+  }
   lph_task *t = lph_task_get(ctx, LPH_T_PROC);
   lph_proc *lp = t ? lph_proc_new(ctx, &lph_server_bh, parent) : NULL;
   if (!lp) {

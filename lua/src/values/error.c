@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "values/advice.h"
 #include "values/values.h"
 
 static void push_error(lua_State *L, const char *code, const char *message) {
@@ -13,6 +14,28 @@ static void push_error(lua_State *L, const char *code, const char *message) {
   lua_setfield(L, -2, "message");
   lph_kind_push(lph_of(L), L, LPH_KIND_ERROR);
   lua_setmetatable(L, -2);
+}
+
+/* A bad argument or an unknown receiver, as opposed to what happens to correct programs. */
+static bool is_mistake(int err) {
+  switch (err) {
+  case PH_EOPTION:
+  case PH_ESPEC:
+  case PH_ENOTSERIAL:
+  case PH_ETOOLARGE:
+  case PH_ENOPROC:
+  case PH_ENOCHILD:
+  case PH_ENOCHILDREN:
+  case PH_ENOTLIST:
+  case PH_EDUPID:
+  case PH_ENOMAPPING:
+  case PH_EBADMAPPING:
+  case PH_EOTHERIDS:
+  case PH_EOTHERCOUNT:
+    return true;
+  default:
+    return false;
+  }
 }
 
 static void push_verror(lua_State *L, int err, const char *fmt, va_list ap) {
@@ -29,6 +52,7 @@ void lph_push_error(lua_State *L, int err, const char *fmt, ...) {
   va_start(ap, fmt);
   push_verror(L, err, fmt, ap);
   va_end(ap);
+  if (is_mistake(err)) lph_note_failure(L, err);
 }
 
 void lph_push_error_code(lua_State *L, const char *code, const char *message) {
@@ -42,6 +66,7 @@ int lph_error(lua_State *L, int err, const char *fmt, ...) {
   va_start(ap, fmt);
   push_verror(L, err, fmt, ap);
   va_end(ap);
+  if (is_mistake(err)) lph_note_failure(L, err);
   return 2;
 }
 

@@ -50,7 +50,10 @@ int lph_to_ms(lua_State *L, int idx, uint64_t *out) {
 uint64_t lph_check_ms(lua_State *L, int arg, uint64_t def) {
   uint64_t ms = 0;
   if (lua_isnoneornil(L, arg)) return def;
-  if (lua_type(L, arg) != LUA_TNUMBER) luaL_typeerror(L, arg, "number of milliseconds");
+  if (lua_type(L, arg) != LUA_TNUMBER) {
+    lph_check_dot(L, arg);
+    luaL_typeerror(L, arg, "number of milliseconds");
+  }
   if (lph_to_ms(L, arg, &ms) < 0) luaL_argerror(L, arg, "milliseconds must be at least 0");
   return ms;
 }
@@ -67,8 +70,10 @@ static void named_dest(lph_ctx *ctx, lua_State *L, int arg, lph_dest *out) {
   size_t node_len;
   lua_rawgeti(L, arg, 1);
   lua_rawgeti(L, arg, 2);
-  if (lua_type(L, -1) != LUA_TSTRING || lua_type(L, -2) != LUA_TSTRING)
-    luaL_argerror(L, arg, "{ name, node } must hold two strings");
+  if (lua_type(L, -1) != LUA_TSTRING || lua_type(L, -2) != LUA_TSTRING) {
+    lph_check_dot(L, arg);
+    luaL_argerror(L, arg, "a pid or a name expected; { name, node } must hold two strings");
+  }
   const char *node = lua_tolstring(L, -1, &node_len);
   out->name = lua_tolstring(L, -2, &out->len);
   out->node = ph_sys_node_named(ctx->sys, node, node_len);

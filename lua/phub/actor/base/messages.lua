@@ -39,9 +39,11 @@ end
 --- other fields may hold a traceback.
 ---@param ... any
 ---@return phub.actor.reply
+---@return boolean?  true for `false, "reason"`, which looks like a refusal and is none
 function messages.reply(...)
   local value, reason, details = ...
-  if value ~= nil then return { value } end
+  if value then return { value } end
+  if value == false then return { false }, type(reason) == "string" end
   if reason == nil then return { select("#", ...) == 0 or nil } end
   if not errors.is(reason) then return { reason = reason, details = details } end
   if reason.code == "refused" then return { reason = reason.reason, details = reason.details } end

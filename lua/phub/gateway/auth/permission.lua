@@ -50,6 +50,14 @@ function permission.log_undecided(def, cause)
   core.log("warn", ("gateway: allow of %s cannot decide: %s"):format(def.name, core.text(cause)))
 end
 
+---@param why string
+---@return phub.gateway.failure
+local function forbidden(why)
+  local refusal = failure.forbidden()
+  refusal.hint = refusal.error.message .. ": " .. why
+  return refusal
+end
+
 --- Returns nil, 400 for a bad name, 403, or 503 if `allow` cannot decide.
 ---@param user phub.gateway.user?  nil for a backend
 ---@param def phub.actor.definition
@@ -61,7 +69,7 @@ function permission.check(user, def, name, action, state)
   if name == "" or #name > MAX_NAME then return BAD_NAME end
   if not user then return nil end
   local allow = def.allow
-  if not allow then return failure.forbidden() end
+  if not allow then return forbidden(("the type %s has no function allow, so it serves no user"):format(def.name)) end
   local ok, verdict, err
   if state == nil then
     ok, verdict, err = xpcall(allow, traceback, user, name, action)
@@ -75,7 +83,7 @@ function permission.check(user, def, name, action, state)
     return failure.new(503, cause.code, UNDECIDED, cause)
   end
   if not ok then core.log("error", ("gateway: allow of %s has failed: %s"):format(def.name, core.text(verdict))) end
-  return failure.forbidden()
+  return forbidden(("the function allow of %s has not returned true"):format(def.name))
 end
 
 --- The part of `check` that needs no state. The caller has to ask an `allow` that takes the state later.

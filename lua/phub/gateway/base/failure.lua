@@ -7,6 +7,7 @@ local failure = {}
 ---@field status integer
 ---@field error { code: string, message: string, reason?: any, details?: any }  what the client gets
 ---@field cause? any  the application's error, which a client gets only from a gateway with the option dev
+---@field hint? string  the message for a gateway that serves only local requests
 
 ---@param status integer
 ---@param code string

@@ -78,6 +78,15 @@ function response.failure(failed)
   return reply
 end
 
+--- Puts the hint of a failure into the body, for a gateway that serves only local requests.
+---@param reply phub.gateway.response
+---@return phub.gateway.response
+function response.with_hint(reply)
+  local failed = reply.failure
+  if failed and failed.hint then reply.body = response.error(failed.status, failed.error.code, failed.hint).body end
+  return reply
+end
+
 --- Puts the text of the application's error into the body, for development.
 ---@param reply phub.gateway.response
 ---@return phub.gateway.response

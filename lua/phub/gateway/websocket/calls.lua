@@ -85,6 +85,7 @@ function Calls:answer(job, result, failed)
   local def, id, status = job.def, job.id, failed and failed.status or 200
   if id then
     local reply = failed and response.failure(failed) or (job.is_view and response.json_text or response.json)(result)
+    if self.config.is_local then reply = response.with_hint(reply) end
     if self.config.is_dev then reply = response.with_cause(reply) end
     status = reply.status
     if status == 503 or status == 504 then

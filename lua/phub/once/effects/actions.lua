@@ -1,5 +1,6 @@
 -- The casts, calls and steps of a callback. Each gets its outcome from the journal, or is recorded and carried out.
 local admissions = require "phub.once.effects.admission"
+local callable = require "phub.internal.callable"
 local changes = require "phub.once.replay.changes"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
@@ -359,6 +360,7 @@ function actions.declare_query(fn) queries[fn] = true end
 ---@param options? phub.once.step_options
 ---@return any ...
 function actions.step(self, run, name, fn, request, options)
+  fn = callable.to_function(fn)
   core.check_wait()
   local reading = wrapped.name_of(fn)
   local new = { kind = "step", id = values.new_id(), name = name or reading or "", is_reading = reading and true }

@@ -6,7 +6,7 @@ local shrink = require "phub.testing.shrink"
 
 local findings = {}
 
----@alias phub.simulation.severity "error"|"warning"|"unchecked"
+---@alias phub.simulation.severity "error"|"warning"|"note"|"unchecked"
 
 local IS_WARNING = { dropped = true, logged = true }
 local IGNORES_ANSWERS = { replay = true, circular = true, logged = true }
@@ -37,6 +37,7 @@ end
 ---@param problem phub.simulation.problem
 ---@return phub.simulation.severity
 function findings.severity_of(script, problem)
+  if problem.kind == "advice" then return "note" end
   if problem.kind == "effect" or problem.invented and not IGNORES_ANSWERS[problem.kind] then return "unchecked" end
   local is_warning = IS_WARNING[problem.kind] or problem.kind == "raised" and has_edge(script)
   return is_warning and "warning" or "error"
@@ -87,7 +88,8 @@ function findings.replay(script)
   local lines = {}
   for _, problem in ipairs(Run.play(script).problems) do
     local severity = findings.severity_of(script, problem)
-    if severity ~= "unchecked" then table.insert(lines, ("%s: %s: %s"):format(severity, problem.kind, problem.text)) end
+    local fails = severity == "error" or severity == "warning"
+    if fails then table.insert(lines, ("%s: %s: %s"):format(severity, problem.kind, problem.text)) end
   end
   return lines[1] and table.concat(lines, "\n")
 end

@@ -48,9 +48,9 @@ local function report(search, script, problem)
   if not is_new(search.reported, script, problem) then return end
   local severity, text, spec = findings.severity_of(script, problem), problem.text, nil
   if severity == "error" then search.has_error = true end
-  if severity ~= "unchecked" then
+  if severity == "error" or severity == "warning" then
     spec = scripts.spec_of(script, "has no finding: " .. problem.cause)
-  elseif problem.kind ~= "effect" then
+  elseif severity == "unchecked" and problem.kind ~= "effect" then
     text = ("%s (after an invented answer of `%s`)"):format(text, problem.invented)
   end
   search.options.report(severity, problem.kind, text, spec)
@@ -58,7 +58,7 @@ end
 
 local function judge(search, run)
   for _, problem in ipairs(run.problems) do
-    if problem.kind == "effect" then
+    if problem.kind == "effect" or problem.kind == "advice" then
       report(search, run.script, problem)
     elseif is_new(search.shrunk, run.script, problem) then
       search.options.progress "shrinking a failure"

@@ -97,11 +97,13 @@ local function function_in(subject)
   return def.methods[reader] or result_checks.unwrap(def.view)
 end
 
-local function on_log(text, level)
+local function on_log(text, level, kind)
   local subject, reason = text:match "^gateway: (.-): (.*)"
   if level == "error" and subject then
     local fn = function_in(subject)
     report("view", problems.describe(place_of(reason) or fn and program.place_of(fn), subject, reason))
+  elseif kind == "advice" then
+    report("advice", text)
   elseif level == "warn" and text:find "^[^:]+:%d+: " then
     report("logged", text)
   end

@@ -1,0 +1,223 @@
+-- A beginner's mistakes: each gets one message, with its cause and the line that is marked `--!`.
+local folders = require "spec.support.folders"
+local logs = require "spec.support.logs"
+local os_process = require "spec.support.os_process"
+
+-- The code runs three times, so each warning has the chance to repeat itself.
+local PROGRAM = [[
+package.path = arg[0]:gsub("main", "?") .. ";" .. package.path
+local phub = require "phub"
+local process, gen_server = phub.process, phub.gen_server
+local hub = assert(phub.start_link { hub_id = "h" })
+local function start(id, ...) return hub:start_child({ id = id, start = { ... } }, { awaitable = true }):await() end
+local function server(module)
+  module.init = module.init or function() return { n = 0 } end
+  return gen_server.start(module, 0)
+end
+phub.run(function() for round = 1, 3 do
+  local id = "c" .. round
+%s
+  process.sleep(5)
+end end)
+]]
+
+local function line_of(text)
+  local before = text:match "^(.-)%-%-!"
+  return before and select(2, before:gsub("\n", "")) + 1
+end
+
+-- Returns the result, the lines on stderr, and the marked place.
+local function run(main, module)
+  local folder = folders.new()
+  folders.write(folder .. "/main.lua", main)
+  folders.write(folder .. "/child.lua", module or "")
+  local program = os_process.script(folder .. "/main.lua", { env = { PHUB_LOG = "warn" } })
+  local result, lines = program:wait(), {}
+  for line in logs.without_slowness(program.errors):gmatch "[^\n]+" do table.insert(lines, line) end
+  if line_of(main) then return result, lines, "main.lua:" .. line_of(main) end
+  return result, lines, line_of(module or "") and "child.lua:" .. line_of(module)
+end
+
+local function warns(name, cause, code, module)
+  it(name, function()
+    local result, lines, place = run(PROGRAM:format(code), module)
+    local all, warnings = table.concat(lines, "\n"), {}
+    assert.same({ code = 0 }, result, all)
+    for _, line in ipairs(lines) do
+      if not line:find "error: process .* crashed" then table.insert(warnings, line) end
+    end
+    assert.equal(1, #warnings, all)
+    assert.matches(cause, warnings[1])
+    assert.matches(place .. ": ", warnings[1], 1, true)
+  end)
+end
+
+local function is_quiet(name, code)
+  it(name, function() assert.same({ { code = 0 }, {} }, { run(PROGRAM:format(code)) }) end)
+end
+
+local function raises(name, cause, code)
+  it(name, function()
+    local result, lines, place = run(PROGRAM:format(code))
+    local all = table.concat(lines, "\n")
+    assert.same({ code = 1 }, result, all)
+    assert.matches(cause, lines[1])
+    assert.matches(place .. ":", all, 1, true)
+    assert.not_matches("warn:", all)
+  end)
+end
+
+after_each(os_process.finish)
+after_each(folders.remove)
+
+describe("an error that nobody reads is logged once", function()
+  for code, cause in pairs {
+    ['hub:cast("nobody" .. round, 1)'] = "cast has failed: no_child: no such child: nobody1",
+    ['phub.send("hh", "a", 1)'] = "send has failed: not_alive: no such hub: hh",
+    ['gen_server.cast("nobody", 1)'] = "cast has failed: noproc: .*nobody",
+    ['process.send({ "a", "b@nowhere" }, 1)'] = "send has failed: noconnection: .*b@nowhere",
+    ["local _, err = process.send(process.self(), print) assert(err)"] = "send has failed: not_serialisable",
+    ["process.send_after(1, process.self(), { print })"] = "send_after has failed: not_serialisable",
+    ["pcall(process.spawn, print, hub)"] = "spawn has failed: not_serialisable: args",
+    ['phub.topic.subscribe("t", { inf = 1 })'] = "subscribe has failed: invalid_option: .*inf",
+    ['phub.topic.publish("t", { print })'] = "publish has failed: not_serialisable",
+    ["hub:start_child { id = 1 }"] = "start_child has failed: invalid_child_spec",
+    ['hub:start_children { id = "a" }'] = "start_children has failed: children_not_list",
+    ['hub:register_hook_handlers("k", { { fn = print } })'] = "register_hook_handlers has failed: .*id",
+    ['phub.node.start { name = "a@127.0.0.1", cokie = "c" }'] = "node.start has failed: .*cokie",
+  } do
+    warns(code, cause, code .. " --!")
+  end
+
+  it("for each line", function()
+    local _, lines = run(PROGRAM:format 'hub:cast("a", 1)\nhub:call("a", 1) hub:cast("a", 1)')
+    assert.equal(2, #lines)
+  end)
+
+  warns("of a module with a syntax error", "cannot start: .*syntax error", 'start(id, "child", "start")',
+    "local child = {}\nretrun child --!")
+  warns("of a start function", "cannot start: attempt to index", 'start(id, "child", "start")',
+    "return { start = function()\nreturn phub.self end } --!")
+  warns("of init", "cannot start: no disk", 'start(id, "child", "start")', [[
+    local function init()
+      error("no disk", 0) --!
+    end
+    return { start = function() return require "phub".gen_server.start_link { init = init } end }]])
+  warns("of an option in a start function", "cannot start: invalid_option: nmae", 'start(id, "child", "start")', [[
+    return { start = function() --!
+      return require "phub".gen_server.start_link({ init = os.time }, nil, { nmae = "a" })
+    end }]])
+  warns("of a module that waits", "cannot_wait.*require", 'start(id, "child", "start")',
+    '\nrequire "phub".process.sleep(1) --!')
+
+  raises("but not under assert", "no such child: nobody", 'assert(hub:cast("nobody", 1)) --!')
+  raises("and phub.run shows the frames of its function", "^[^ ]*: no place$", 'error("no place", 0) --!')
+  is_quiet("but not of a start whose error is passed on", 'assert(select(2, hub:start_child { id = 1 }).code)')
+  warns("even of a cast whose error is passed on", "no_child", 'assert(select(2, hub:cast("nobody", 1)).code) --!')
+  is_quiet("but not of a call", 'hub:call("nobody", 1) gen_server.call("nobody", 1) phub.call("hh", "a", 1)')
+  is_quiet("but not of a start that is refused", [[
+    package.loaded.shy = { start = function() return nil, "closed" end }
+    assert(start(id, "shy", "start").errors[1].reason == "closed")]])
+end)
+
+describe("a server's module is checked", function()
+  warns("for a misspelt callback", "never calls terminat: did you mean terminate", [[
+    server { terminat = function() end } --!]])
+  warns("for a colon", "define init%(args%) with a dot", [[
+    local M = {}
+    function M:init(args) return {} end --!
+    server(M)]])
+  warns("for the order of OTP", "the state is the first parameter: handle_call", [[
+    server { handle_call = function(message, from, state) end } --!]])
+  warns("for handle_info once a message needs it", "no handle_info %(but handle_inf%)", [[
+    process.send(server { handle_inf = function() end }, 1) --!]])
+  warns("for a reply in a tuple", 'handle_call has returned the tag "reply"', [[
+    gen_server.call(server { handle_call = function(state) return { "reply", 1, state } end }, 1) --!]])
+  warns("for a tag before the state", 'handle_cast has returned the tag "noreply"', [[
+    gen_server.cast(server { handle_cast = function(state) return "noreply", state end }, 1) --!]])
+  warns("for a state that makes a callback fail", 'the state of this server is "ok". init returns the state', [[
+    local function init() return "ok", { n = 0 } end --!
+    gen_server.call(server { init = init, handle_call = function(state) return state.n + 1 end }, 1)]])
+
+  is_quiet("and may have helpers, self as its state, and words as states", [[
+    local M = { handle_case = function() end, terminal = function() end, init = function() return "ok" end }
+    function M:handle_call(message) return { "ok", self }, "busy" end
+    assert(gen_server.call(server(M), 1))]])
+end)
+
+describe("a dot and a colon are told apart", function()
+  for code, cause in pairs {
+    ['hub.call("a", 1)'] = "with a colon",
+    ['hub.stop_child("a")'] = "with a colon",
+    ["hub.start_child {}"] = "with a colon",
+    ["hub.which_children()"] = "with a colon",
+    ["phub.future.new().await()"] = "with a colon",
+    ['assert(phub:start_link { hub_id = "other" })'] = "with a dot",
+    ['assert(phub.node:start { name = "a@127.0.0.1" })'] = "with a dot",
+    ['gen_server:call("a", 1)'] = "with a dot",
+    ["gen_server:start {}"] = "with a dot",
+    ["process:spawn(print)"] = "with a dot",
+    ["process:sleep(1)"] = "with a dot",
+    ['phub.topic:subscribe "t"'] = "with a dot",
+    ['phub.node:connect "a@b"'] = "with a dot",
+    ['assert(phub.start_link { hub_id = "o", migration_strategy = phub.strategy.migration:hot_swap {} })'] = "a dot",
+    ["assert(phub.supervisor:start_link {})"] = "with a dot",
+  } do
+    raises(code, cause, code .. " --!")
+  end
+
+  warns("in a start function", "define a start function with a dot", 'start(id, "child", "start", { 1 })', [[
+    local child, process = {}, require "phub.process"
+    function child:start(first) return process.spawn_link(process.receive) end --!
+    return child]])
+  warns("in a strategy", "define belongs_to with a colon", [[
+    local own = { name = "own", init = function() end, children_init = function() return true end }
+    function own.belongs_to(hub, ids) end --!
+    assert(phub.start_link { hub_id = id, distribution_strategy = own })]])
+end)
+
+describe("a message names", function()
+  raises("the process", "no such process: stack", 'assert(gen_server.call("stack", 1)) --!')
+  raises("what a supervisor takes", "children = ", 'assert(phub.supervisor.start_link { { id = "a" } }) --!')
+  warns("the hook that was meant", "did you mean process_startups", "local _ = phub.hook.process_startup --!")
+
+  it("a module that returns nothing, and a process that is a child already", function()
+    local _, lines = run(PROGRAM:format [[
+      if round > 1 then return end
+      start("a", "child", "start")
+      local pid = process.spawn(process.receive)
+      package.loaded.same = { start = function() return pid end }
+      start("b", "same", "start")
+      start("c", "same", "start")]])
+    assert.matches("its file must return a table.*child c returned <.*which is in use already", table.concat(lines))
+  end)
+
+  is_quiet("no module whose entry in package.loaded is false", [[
+    package.preload.again = function() return { start = function() return process.spawn_link(process.receive) end } end
+    package.loaded.again = false
+    assert(start(id, "again", "start"):format())]])
+end)
+
+describe("what is legal, but hardly meant, gets a warning", function()
+  local ACTORS = [[
+    local actor = require "phub.actor"
+    if round == 1 then require "child" actor.start() end
+    actor "box"(id):go()]]
+  local BOX = 'local actor = require "phub.actor" local Box = actor("box", {}) function Box:ring() end\n'
+
+  warns("a delay as a time", "use actor.after", ACTORS, BOX .. 'function Box:go() actor.at(60000, "ring") end --!')
+  warns("false and a reason", "box:go has returned false", ACTORS, BOX .. 'function Box:go() return false, "no" end --!')
+  warns("a timeout in seconds", "heartbeat_timeout is in milliseconds", [[
+    phub.stop(hub) phub.node.start { name = "a@127.0.0.1", heartbeat_timeout = 60 } --!]])
+
+  it("a file of actors that Lua runs", function()
+    local result, lines, place = run '\nrequire "phub.actor"("box", {}) --!'
+    assert.same({ { code = 0 }, 1 }, { result, #lines })
+    assert.matches(place .. ": the program has ended without starting its actors. Run phub serve", lines[1], 1, true)
+  end)
+
+  it("and a failed method logs only the program's frames", function()
+    local _, lines, place = run(PROGRAM:format(ACTORS), BOX .. 'function Box:go() error("no", 0) end --!')
+    assert.matches("has failed in go%(%): no <%- stack traceback: <%- %S*" .. place .. ": in [^<]*$", lines[1])
+  end)
+end)
