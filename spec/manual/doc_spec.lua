@@ -1,5 +1,6 @@
 -- The documentation is true: each block of Lua is run as a script and prints what stands behind its arrows, and each
 -- link leads somewhere.
+local folders = require "spec.support.folders"
 local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
@@ -33,18 +34,28 @@ local function at_home(code)
   return (code:gsub("10%.0%.0%.%d:7000", "127.0.0.1:0"))
 end
 
+-- The environment in which the examples of a page can require the blocks that begin with the name of a file.
+local function with_modules(text)
+  local folder = folders.new()
+  for name, code in text:gmatch "```lua\n%-%- ([%l_]+%.lua)\n(.-)```" do
+    folders.write(folder .. "/" .. name, code)
+  end
+  return { LUA_PATH = ("%s;%s/?.lua"):format(package.path, folder) }
+end
+
 for _, path in ipairs(paths) do
   if path:find "^doc/" then
     local text = pages[path]
     describe(path, function()
       after_each(os_process.finish)
+      after_each(folders.remove)
       local n = 0
       for code in text:gmatch "```lua\n(.-)```" do
         n = n + 1
         it("example " .. n .. " does what it says", function()
           assert(load(code, "=" .. path))
           if NOT_RUN[path] then return end
-          local p = os_process.lua(at_home(code), { name = path })
+          local p = os_process.lua(at_home(code), { name = path, env = with_modules(text) })
           assert.same({ code = 0 }, p:wait(), p.errors)
           -- Some only begin a program, and the children of a node end with it.
           local errors = p.errors:gsub("[^\n]*did not call phub%.run[^\n]*\n", "")

@@ -1,7 +1,6 @@
 -- The manual's tables of problems, metrics, errors, commands, flags, limits and hooks agree with the code, in both
 -- directions.
 -- timeout: 400
-local actor = require "phub.actor"
 local command = require "phub.command"
 local failure = require "phub.gateway.base.failure"
 local hook = require "phub.hook"
@@ -159,19 +158,27 @@ describe("the page of errors", function()
   end)
 end)
 
-describe("the reference of phub.actor", function()
-  it("has a heading and an example with a result for each function", function()
-    local expected, described = {}, {}
-    for name, value in pairs(actor) do
-      if type(value) == "function" then expected[name] = true end
-    end
-    local page = folders.read "doc/api/actor.md"
-    for name, start in page:gmatch "\n### actor%.([%l_]+)()" do
-      local example = page:sub(start, page:find("\n##", start, true) or -1):match "```lua\n(.-)```" or ""
-      described[name] = example:find("actor." .. name, 1, true) ~= nil and example:find "%-%->" ~= nil
-    end
-    assert.same(expected, described)
-  end)
+describe("the reference has a heading and an example with a result for each function", function()
+  local PAGES = {
+    phub = "doc/api/phub.md",
+    ["phub.actor"] = "doc/api/actor.md",
+    ["phub.distributor"] = "doc/api/phub.md",
+    ["phub.future"] = "doc/api/results.md",
+  }
+  for module, path in pairs(PAGES) do
+    it("of " .. module, function()
+      local expected, described = {}, {}
+      for name, value in pairs(require(module)) do
+        if type(value) == "function" then expected[name] = true end
+      end
+      local page = folders.read(path)
+      for name, start in page:gmatch("\n### " .. module:match "%l+$" .. "%.([%l_]+)()") do
+        local example = page:sub(start, page:find("\n##", start, true) or -1):match "```lua\n(.-)```" or ""
+        described[name] = example:find("[.:]" .. name .. "%f[^%w_]") ~= nil and example:find "%-%->" ~= nil
+      end
+      assert.same(expected, described)
+    end)
+  end
 end)
 
 describe("the manual's command lines", function()
