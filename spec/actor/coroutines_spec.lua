@@ -35,6 +35,8 @@ end
 
 local function charge(amount) return (_G.assert(actor "bank"("b"):charge(amount))) end
 
+local function wall() return require "phub.core".wall() end
+
 -- Runs the script as a method, and crashes the node `crash_ms` later. Returns its result, the charges and the log.
 local function run(script, crash_ms)
   local folder = folders.new()
@@ -119,6 +121,23 @@ describe("a method that uses future.resume", function()
         return self.count
       end, crash_ms)
       assert.same({ 1, { 10 } }, { result, charges }, log)
+    end)
+  end
+
+  -- The sleeps between the polls must not pass for the coroutine's next sleep.
+  for crash_ms = 500, 6500, 1500 do
+    it(("ends no sleep of its coroutine early after a crash at %d ms"):format(crash_ms), function()
+      local result, _, log = run(function()
+        return collect(function()
+          local began, began_in_replay = actor.step("begin", wall), actor.now()
+          for _ = 1, 3 do phub.process.sleep(SLOW_MS) end
+          coroutine.yield(actor.now() - began_in_replay)
+          return actor.step("end", wall) - began
+        end)
+      end, crash_ms)
+      assert.is_table(result, log)
+      assert.is_true(result[1] >= 3 * SLOW_MS and result[2] >= 3 * SLOW_MS, table.concat(result, " "))
+      assert.is_true(result[1] <= result[2] + FRAME_MS, table.concat(result, " "))
     end)
   end
 

@@ -28,9 +28,13 @@ end
 -- ---- Sleeps
 
 -- Returns true if a cancel has interrupted the sleep, now or in an earlier attempt.
+-- The journal adds sleeps up, so they must not overlap: future.resume does not return meanwhile.
 local function sleep(self, run, ms)
-  if run.version == 4 then return logged_sleeps.sleep(self, run, ms) end
-  return noted_sleeps.sleep(self, run, ms)
+  local sleeps = run.version == 4 and logged_sleeps or noted_sleeps
+  core.hold_callers(true)
+  local is_interrupted = sleeps.sleep(self, run, ms)
+  core.hold_callers(false)
+  return is_interrupted
 end
 
 --- process.sleep, which the run has counted. A replay waits only for the rest of the time.
