@@ -38,6 +38,21 @@ describe("the log", function()
     assert.matches("^[^\n]*:3 never continues[^\n]*\n[^\n]*:5 never continues[^\n]*\n$", log)
   end)
 
+  it("names each coroutine that a process leaves behind, also a preempted one", function()
+    local log = log_of [[
+      phub.run(function()
+        local computes
+        coroutine.wrap(function() process.sleep(math.huge) end)()
+        coroutine.wrap(function() process.sleep(math.huge) end)()
+        coroutine.wrap(function() process.sleep(0)
+          computes = true
+          while true do end
+        end)()
+        repeat process.sleep(1) until computes
+      end)]]
+    for line = 4, 6 do assert.matches((":%d never continues"):format(line), log) end
+  end)
+
   it("has the error of a cleanup inside xpcall, or says why not, and the next process is not affected", function()
     local log = log_of [[
       for _, protect in ipairs { xpcall, pcall } do

@@ -52,15 +52,30 @@ void lph_drop_values(const lph_task *t, int count, const lph_wait_place *place) 
   (void)lph_protected(t->ctx, warn_once, &w);
 }
 
-/* A warning may run finalizers, which may change the list. So only the first coroutine gets one. */
+static bool is_unfinished(const lph_task *t) {
+  if (t->kind != LPH_T_FOREIGN) return false;
+  if (t->state == LPH_PREEMPTED) return t->place != NULL;
+  return lph_is_plain(t) && lph_waiting_task(t->L) == t;
+}
+
+/* A warning may run finalizers, which may change the list. So the places are collected first. */
 void lph_warn_unfinished(lph_ctx *ctx, const lph_proc *lp) {
+  size_t count = 0;
   if (!lp->foreign) return;
+  PH_EACH(lph_task, t, lp->foreign, list) count += is_unfinished(t);
+  lph_wait_place *places = count ? ph_alloc(ctx->env, count * sizeof *places) : NULL;
+  if (!places) return;
+  lph_wait_place *end = places;
   PH_EACH(lph_task, t, lp->foreign, list) {
-    if (!lph_is_plain(t) || lph_waiting_task(t->L) != t) continue;
-    lph_wait_place place;
-    lph_find_wait(t, &place);
-    warning w = {&place, "never continues, because its process has returned"};
-    (void)lph_protected(ctx, warn_once, &w);
-    return;
+    if (!is_unfinished(t)) continue;
+    if (t->state == LPH_PREEMPTED)
+      *end++ = *t->place;
+    else
+      lph_find_wait(t, end++);
   }
+  for (const lph_wait_place *place = places; place < end; place++) {
+    warning w = {place, "never continues, because its process has returned"};
+    (void)lph_protected(ctx, warn_once, &w);
+  }
+  ph_free(ctx->env, places);
 }
