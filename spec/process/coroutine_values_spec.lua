@@ -230,6 +230,18 @@ describe("a caller that waits along", function()
     assert.is_false((phub.coroutine.resume(co)))
   end)
 
+  everywhere("gets that error in a background coroutine too", function()
+    local generator, failure = coroutine.wrap(process.sleep), future.new()
+    local owner = process.spawn(function()
+      generator(math.huge)
+      process.sleep(math.huge)
+    end)
+    settle()
+    start(coroutine.resume, function() failure:resolve(select(2, pcall(gather, generator))) end)
+    process.kill(owner, "kill")
+    assert.matches("cannot continue a wait whose process has ended", assert(failure:await(10000 * SLOWER)))
+  end)
+
   it("keeps other processes out of its coroutine", inside(function()
     local gate, ticket = future.new(), future.new()
     local generator = process.wrap(function() return gate:await() end)
@@ -245,5 +257,37 @@ describe("a caller that waits along", function()
     local generator = coroutine.wrap(numbers)
     assert.is_true(coroutine.close(start(coroutine.resume, gather, generator)))
     assert.error_matches(generator, "cannot resume dead coroutine")
+  end))
+end)
+
+describe("a coroutine that the event loop has continued, and that is preempted", function()
+  -- It computes inside another coroutine until the function that is returned second has been called.
+  local function preempted()
+    local has_begun, may_end = false, false
+    local co = start(coroutine.resume, function()
+      process.sleep(0)
+      return process.wrap(function()
+        has_begun = true
+        spin(function() return may_end end)
+        return "result"
+      end)()
+    end)
+    inside.soon(function() return has_begun end)
+    return co, function() may_end = true end
+  end
+
+  local RESUMES = { ["future.resume"] = future.resume, ["a caller that waits along"] = phub.coroutine.resume }
+  for name, resume in pairs(RESUMES) do
+    it("gives its values to " .. name, inside(function()
+      local co, release = preempted()
+      process.spawn(release)
+      assert.same({ true, "result" }, { resume(co) })
+    end))
+  end
+
+  it("seems to wait for a plain resume", inside(function()
+    local co = preempted()
+    assert.same({ true, waiting }, { coroutine.resume(co) })
+    assert.is_true(coroutine.close(co))
   end))
 end)

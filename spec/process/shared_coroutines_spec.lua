@@ -124,7 +124,7 @@ function History:receive(job, manner, ok, value)
   if job.is_wild then return end
   if value == future.waiting then
     local is_along = manner == "along" or manner == "loop"
-    return self:check(ok and (not is_along or job.is_plain), "a caller that waits along got `waiting`")
+    return self:check(ok and not is_along, "a caller that waits along got `waiting`")
   end
   if type(value) == "table" and value.job == job then
     self:check(not job.received[value.number], "a value came twice")

@@ -183,10 +183,15 @@ static resumed poll_waiting(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs
 }
 
 /* A coroutine that the event loop has continued, and that is preempted, still seems to wait for its
- * own process. */
+ * own process. As during a wait, any resume but a plain one takes it from the event loop. */
 static resumed resume_busy(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs,
                            lph_manner manner) {
-  if (!lph_preempted_task(ctx, co)) return fail(L, "cannot resume non-suspended coroutine");
+  lph_task *t = lph_preempted_task(ctx, co);
+  if (!t) return fail(L, "cannot resume non-suspended coroutine");
+  if (manner == LPH_POLL || lph_waits_along(L, manner)) {
+    lph_take_over(t, L);
+    return resume(L, ctx, co, 0, manner);
+  }
   if (passes_values(L, nargs, manner)) return fail(L, loses_message);
   lua_rawgetp(L, LUA_REGISTRYINDEX, &lph_waiting_key);
   return (resumed){.n = 1};
@@ -466,8 +471,11 @@ static const luaL_Reg functions[] = {{"resume", co_resume},
 static int hold_callers(lua_State *L) {
   lph_manner from = lua_toboolean(L, 1) ? LPH_POLL : LPH_POLL_HELD;
   lph_manner to = from == LPH_POLL ? LPH_POLL_HELD : LPH_POLL;
-  for (lph_level *v = lph_get(L)->level; v && v->from; v = v->up)
+  for (lph_level *v = lph_get(L)->level; v && v->from; v = v->up) {
+    bool is_plain = v->manner != LPH_POLL && !lph_waits_along(v->from, v->manner);
+    if (is_plain) break; /* a wait goes no further */
     if (v->manner == from) v->manner = (uint8_t)to;
+  }
   return 0;
 }
 

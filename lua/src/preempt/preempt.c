@@ -275,6 +275,14 @@ void lph_task_thaw(lph_task *t) {
   set_computes(t, false);
 }
 
+void lph_take_over(lph_task *t, const lua_State *L) {
+  const lph_level *v = t->ctx->level;
+  bool may_be_preempted = v && v->L == L && v->base;
+  PH_ASSERT(t->kind == LPH_T_FOREIGN && t->state == LPH_PREEMPTED);
+  t->ctx->marked = may_be_preempted ? t->stopped : 0;
+  lph_task_put(t, false);
+}
+
 /* Lua 5.4.3 loses count of what a function with variable arguments returns when a <close> variable
  * of its yields: no such variable is to, there. (Interpreters export the name of their release.) */
 static bool is_closing(lua_State *L) {

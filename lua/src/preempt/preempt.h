@@ -47,6 +47,8 @@ void lph_preempt_start(lph_ctx *ctx);
 void lph_task_enter(lph_task *t, lph_level *v, bool fixed);
 void lph_task_leave(lph_task *t, lph_level *v); /* sets t->stopped if it was preempted */
 void lph_task_thaw(lph_task *t); /* what was stopped with it goes on, or never will */
+/* Releases a preempted FOREIGN task, whose coroutine L is about to resume. */
+void lph_take_over(lph_task *t, const lua_State *L);
 void lph_level_enter(lph_ctx *ctx, lph_level *v, lua_State *L, lua_State *from);
 /* true: it was preempted, or waits with what has resumed it (v->waits): that yields too, and
  * resumes it again */

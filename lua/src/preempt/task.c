@@ -203,12 +203,17 @@ static void anchor(const lph_task *t) {
   lph_slot_set(t->ctx, t->L, t->slot);
 }
 
+/* True if the program is running the coroutine, or a caller has joined its wait. */
+static bool has_caller(const lph_task *t) {
+  if (lua_status(t->L) != LUA_YIELD) return lph_is_active(t->L);
+  return lph_suspension_of(t->ctx, t->L) == LPH_CO_IN_USE;
+}
+
 void lph_close(lph_task *t) {
   lph_ctx *ctx = t->ctx;
   cut_off(t);
   if (ctx->closing) return;
-  /* The program may be running a coroutine of its own. That one finds its ticket void. */
-  if (t->kind == LPH_T_FOREIGN && lph_is_active(t->L)) return;
+  if (t->kind == LPH_T_FOREIGN && has_caller(t)) return; /* it finds its ticket void, and raises */
   if (t->kind == LPH_T_FOREIGN) anchor(t);
   lph_task_becomes(t, LPH_CLOSING);
   if (lua_status(t->L) != LUA_OK) {
