@@ -1,4 +1,4 @@
--- JSON (RFC 8259), read and written by jansson (doc/api/json.md).
+-- JSON (RFC 8259): doc/api/json.md.
 require "phub.internal.lua_version"
 local core = require "phub.core"
 local schema = require "phub.internal.schema"

@@ -1,11 +1,9 @@
-/* Converts between Lua values and jansson's tree, for phub.json. jansson reads and writes the text,
- * and is loaded on first use.
+/* The functions behind phub.json. jansson reads the text, and is loaded on first use. json_write.c
+ * writes it, which is several times faster than through jansson's tree.
  *
- * A userdata on the stack owns the tree, and each value is attached to its parent before it is
- * filled, so a Lua error frees everything. */
+ * A userdata on the stack owns the tree, so a Lua error frees everything. */
 #include <dlfcn.h>
 #include <jansson.h>
-#include <math.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +11,7 @@
 
 #include "base/text.h"
 #include "modules/json_text.h"
+#include "modules/json_write.h"
 #include "modules/modules.h"
 #include "preempt/pieces.h"
 #include "process/once.h"
@@ -24,23 +23,14 @@
   X(loadb)                                                                                         \
   X(dumps)                                                                                         \
   X(delete)                                                                                        \
-  X(null)                                                                                          \
-  X(integer)                                                                                       \
   X(integer_value)                                                                                 \
-  X(real)                                                                                          \
   X(real_value)                                                                                    \
-  X(stringn)                                                                                       \
   X(string_value)                                                                                  \
   X(string_length)                                                                                 \
-  X(array)                                                                                         \
   X(array_size)                                                                                    \
   X(array_get)                                                                                     \
-  X(array_append_new)                                                                              \
-  X(object)                                                                                        \
   X(object_seed)                                                                                   \
   X(object_size)                                                                                   \
-  X(object_getn)                                                                                   \
-  X(object_setn_new)                                                                               \
   X(object_iter)                                                                                   \
   X(object_iter_next)                                                                              \
   X(object_iter_key)                                                                               \
@@ -50,7 +40,6 @@ static struct {
 #define FIELD(name) __typeof__(json_##name) *name;
   FUNCTIONS(FIELD)
 #undef FIELD
-  json_t *(*boolean[2])(void);
   bool complete;
 } jansson;
 
@@ -58,9 +47,7 @@ static void load(void) {
   ph_stdio_hold();
   void *library = dlopen("libjansson.so.4", RTLD_NOW | RTLD_LOCAL);
   if (library) {
-    *(void **)&jansson.boolean[0] = dlsym(library, "json_false");
-    *(void **)&jansson.boolean[1] = dlsym(library, "json_true");
-    jansson.complete = jansson.boolean[0] && jansson.boolean[1];
+    jansson.complete = true;
 #define FIND(name)                                                                                 \
   *(void **)&jansson.name = dlsym(library, "json_" #name);                                         \
   jansson.complete = jansson.complete && jansson.name;
@@ -253,183 +240,31 @@ static int decode(lua_State *L) {
 
 /* ---- Encoding */
 
-enum {
-  MAX_DEPTH = 128,
-  MAX_BYTES = 256 << 20, /* of the tree: tables that are shared would multiply without a limit */
-  VALUE_BYTES = 64,
-};
-
-typedef struct encoder {
-  lph_ctx *ctx;
-  lua_State *L;
-  size_t bytes;
-  bool has_floats;
-  bool hides_causes, has_hidden;
-  int err;             /* with `problem` */
-  const char *problem; /* static */
-  char path[LPH_PATH]; /* of the value with the problem, built from its end */
-} encoder;
-
-static bool refuse(encoder *e, int err, const char *problem) {
-  e->err = err;
-  e->problem = problem;
-  return false;
-}
-
-/* Puts the key at `idx` before the path. A long path loses its end. */
-static bool add_to_path(encoder *e, int idx) {
-  char key[64], rest[LPH_PATH];
-  size_t n;
-  const char *name = lua_type(e->L, idx) == LUA_TSTRING ? lua_tolstring(e->L, idx, &n) : NULL;
-  bool is_name = name && lph_is_name(name, n);
-  is_name ? lph_text(e->L, idx, key, sizeof key) : lph_show(e->L, idx, key, sizeof key);
-  memcpy(rest, e->path, sizeof rest);
-  snprintf(e->path, sizeof e->path, "%s%s%s%.180s", is_name ? "." : "[", key, is_name ? "" : "]",
-           rest);
-  return false;
-}
-
-static bool is_array(lph_ctx *ctx, lua_State *L, int idx) {
-  lua_Integer count = 0, highest = 0;
-  int kind = lph_table_kind(ctx, L, idx);
-  if (kind == LPH_KIND_JSON_OBJECT) return false;
-  for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1), count++) {
-    lua_Integer key = lua_isinteger(L, -2) ? lua_tointeger(L, -2) : 0;
-    if (key < 1) {
-      lua_pop(L, 2);
-      return false;
-    }
-    if (key > highest) highest = key;
-  }
-  if (count == 0 && kind == LPH_KIND_JSON_DECODED) return lph_has_old_rules(ctx);
-  return count == highest;
-}
-
-static json_t *new_number(encoder *e, int idx) {
-  if (lua_isinteger(e->L, idx)) return jansson.integer(lua_tointeger(e->L, idx));
-  double x = lua_tonumber(e->L, idx);
-  e->has_floats = true;
-  if (!isfinite(x)) refuse(e, PH_ENOTSERIAL, "a number that is not finite");
-  return jansson.real(x);
-}
-
-/* The value at `idx`; a table is still empty. NULL and a problem if JSON cannot hold it. */
-static json_t *new_value(encoder *e, int idx) {
-  lua_State *L = e->L;
-  int type = lua_type(L, idx);
-  size_t n = 0;
-  const char *text = type == LUA_TSTRING ? lua_tolstring(L, idx, &n) : NULL;
-  if ((e->bytes += VALUE_BYTES + n) > MAX_BYTES) {
-    refuse(e, PH_ETOOLARGE, "too large for JSON");
-    return NULL;
-  }
-  e->err = PH_ENOMEM;
-  if (type == LUA_TTABLE) return is_array(e->ctx, L, idx) ? jansson.array() : jansson.object();
-  if (type == LUA_TNUMBER) return new_number(e, idx);
-  if (type == LUA_TBOOLEAN) return jansson.boolean[lua_toboolean(L, idx)]();
-  if (type == LUA_TNIL || (type == LUA_TLIGHTUSERDATA && !lua_touserdata(L, idx)))
-    return jansson.null();
-  refuse(e, PH_ENOTSERIAL, text ? "a string that is not UTF-8" : lua_typename(L, type));
-  return text ? jansson.stringn(text, n) : NULL;
-}
-
-static bool fill(encoder *e, json_t *value, int idx, int depth);
-
-/* Adds the key and the value on the top of the stack. An integer key becomes its digits. */
-static bool add_member(encoder *e, json_t *object, int depth) {
-  lua_State *L = e->L;
-  char digits[24];
-  size_t n;
-  const char *name = digits;
-  if (lua_type(L, -2) == LUA_TSTRING)
-    name = lua_tolstring(L, -2, &n);
-  else if (lua_isinteger(L, -2))
-    n = (size_t)snprintf(digits, sizeof digits, "%lld", (long long)lua_tointeger(L, -2));
-  else
-    return refuse(e, PH_ENOTSERIAL, "a key that is neither a string nor an integer");
-  if (memchr(name, 0, n)) return refuse(e, PH_ENOTSERIAL, "a key with a NUL byte");
-  if (jansson.object_getn(object, name, n))
-    return refuse(e, PH_ENOTSERIAL, "a key that exists both as a string and as an integer");
-  e->bytes += n;
-  json_t *value = new_value(e, lua_gettop(L));
-  if (!value) return false;
-  if (jansson.object_setn_new(object, name, n, value))
-    return refuse(e, PH_ENOTSERIAL, "a key that is not UTF-8");
-  return fill(e, value, lua_gettop(L), depth);
-}
-
-static bool add_element(encoder *e, json_t *array, int depth) {
-  json_t *value = new_value(e, lua_gettop(e->L));
-  if (!value) return false;
-  if (jansson.array_append_new(array, value)) return refuse(e, PH_ENOMEM, NULL);
-  return fill(e, value, lua_gettop(e->L), depth);
-}
-
-static bool is_text(lua_State *L, int idx, const char *text) {
-  return lua_type(L, idx) == LUA_TSTRING && strcmp(lua_tostring(L, idx), text) == 0;
-}
-
-/* True if the key at idx + 1 is the `reason` of an error, which may have the text and the traceback
- * of what a callback has raised. The reason of a refusal is meant for the caller. */
-static bool is_cause(encoder *e, int idx) {
-  lua_State *L = e->L;
-  if (!is_text(L, idx + 1, "reason") || lph_table_kind(e->ctx, L, idx) != LPH_KIND_ERROR)
-    return false;
-  lua_pushliteral(L, "code");
-  lua_rawget(L, idx);
-  bool is_refusal = is_text(L, -1, "refused");
-  lua_pop(L, 1);
-  return !is_refusal;
-}
-
-static bool fill(encoder *e, json_t *value, int idx, int depth) {
-  lua_State *L = e->L;
-  if (!json_is_array(value) && !json_is_object(value)) return true;
-  if (depth == MAX_DEPTH)
-    return refuse(e, PH_ENOTSERIAL, "nested deeper than 128 levels, or in a cycle");
-  luaL_checkstack(L, 12, NULL);
-  if (json_is_object(value)) {
-    for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1)) {
-      if (e->hides_causes && is_cause(e, idx))
-        e->has_hidden = true;
-      else if (!add_member(e, value, depth + 1))
-        return add_to_path(e, idx + 1);
-    }
-    return true;
-  }
-  for (lua_Integer i = 1;; i++) {
-    lua_pushinteger(L, i);
-    bool is_end = lua_rawgeti(L, idx, i) == LUA_TNIL;
-    if (!is_end && !add_element(e, value, depth + 1)) return add_to_path(e, idx + 1);
-    lua_pop(L, 2);
-    if (is_end) return true;
-  }
-}
-
-static const char *dump(lua_State *L, tree *t, unsigned digits) {
-  size_t flags = JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY | JSON_REAL_PRECISION(digits);
-  free(t->text);
-  t->text = jansson.dumps(t->root, flags);
+/* Pushes the text as 0.3.0 has written it, with one precision for all floats, and a tree below it.
+ * False and only the tree if the text is no JSON or has no floats. */
+static bool push_old_text(lua_State *L, const char *text, size_t n) {
+  enum { FLAGS = JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY };
+  tree *t = push_tree(L);
+  json_error_t e;
+  t->root = jansson.loadb(text, n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &e);
+  unsigned digits = t->root ? lph_json_common_digits(text) : 0;
+  if (!digits) return false;
+  t->text = jansson.dumps(t->root, FLAGS | JSON_REAL_PRECISION(digits));
   if (!t->text) lph_raise(L, PH_ENOMEM, NULL);
-  return t->text;
+  lua_pushstring(L, t->text);
+  return true;
 }
 
 static int push_text(lua_State *L, bool hides_causes) {
-  encoder e = {.ctx = lph_get(L), .L = L, .hides_causes = hides_causes};
+  lph_ctx *ctx = lph_get(L);
+  lph_json_writing w = {.hides_causes = hides_causes};
   lua_settop(L, 1);
-  tree *t = push_tree(L);
-  lua_pushvalue(L, 1); /* `fill` keeps each key right above its table */
-  t->root = new_value(&e, 3);
-  if (!t->root || !fill(&e, t->root, 3, 0)) {
-    if (e.err == PH_ENOMEM) return lph_raise(L, PH_ENOMEM, NULL);
-    return lph_error(L, e.err, "value%s: %s", repair_utf8(e.path), e.problem);
-  }
-  const char *text = dump(L, t, LPH_JSON_EXACT_DIGITS);
-  if (e.has_floats && !lph_has_old_rules(e.ctx))
-    lph_json_push_shortest(L, text);
-  else
-    lua_pushstring(L, e.has_floats ? dump(L, t, lph_json_common_digits(text)) : text);
-  if (!e.has_hidden) return 1;
+  int err = lph_json_write(ctx, L, &w);
+  if (err) return lph_error(L, err, "value%s: %s", repair_utf8(w.path), w.problem);
+  bool needs_old_text = w.has_floats && lph_has_old_rules(ctx);
+  if (needs_old_text && !push_old_text(L, lua_tostring(L, 1), lua_rawlen(L, 1)))
+    return lph_raise(L, PH_ENOMEM, NULL);
+  if (!w.has_hidden) return 1;
   lua_pushnil(L);
   lua_pushboolean(L, true);
   return 3;
@@ -452,16 +287,11 @@ static int old_text(lua_State *L) {
   size_t n;
   const char *text = luaL_checklstring(L, 1, &n);
   if (lph_json_count_values(text, n) > (size_t)default_max_values(lph_get(L), n)) return 0;
-  tree *t = push_tree(L);
-  json_error_t e;
-  t->root = jansson.loadb(text, n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &e);
-  unsigned digits = t->root ? lph_json_common_digits(text) : 0;
-  if (digits) lua_pushstring(L, dump(L, t, digits));
-  return digits ? 1 : 0;
+  return push_old_text(L, text, n) ? 1 : 0;
 }
 
 static int is_object(lua_State *L) {
-  lua_pushboolean(L, lua_istable(L, 1) && !is_array(lph_get(L), L, 1));
+  lua_pushboolean(L, lua_istable(L, 1) && !lph_json_is_array(lph_get(L), L, 1));
   return 1;
 }
 

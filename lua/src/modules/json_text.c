@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FLOAT_TEXT = 32 };
+enum { FLOAT_TEXT = LPH_JSON_NUMBER_TEXT };
 
 /* The position behind the string that begins at `at`, or `end`. */
 static const char *skip_string(const char *at, const char *end) {
@@ -31,7 +31,7 @@ size_t lph_json_count_values(const char *text, size_t n) {
   return count;
 }
 
-/* ---- Floats */
+/* ---- Numbers */
 
 static locale_t c_locale;
 
@@ -92,21 +92,44 @@ static void write_shortest(char text[FLOAT_TEXT], double x) {
   normalise(text);
 }
 
-void lph_json_push_shortest(lua_State *L, const char *text) {
-  const char *end = text + strlen(text);
-  size_t length;
-  luaL_Buffer out;
-  luaL_buffinit(L, &out);
-  for (const char *at; (at = find_float(text, end, &length)); text = at + length) {
-    char shortest[FLOAT_TEXT];
-    locale_t former = use_c_locale();
-    write_shortest(shortest, strtod(at, NULL));
-    uselocale(former);
-    luaL_addlstring(&out, text, (size_t)(at - text));
-    luaL_addstring(&out, shortest);
+/* Writes units / 10^places, with that many digits behind the point. */
+static size_t write_decimal(char text[FLOAT_TEXT], bool is_negative, uint64_t units, int places) {
+  char digits[FLOAT_TEXT], *end = digits + sizeof digits, *at = end;
+  for (int i = 0; i < places; i++, units /= 10) *--at = (char)('0' + units % 10);
+  if (places > 0) *--at = '.';
+  do *--at = (char)('0' + units % 10);
+  while (units /= 10);
+  if (is_negative) *--at = '-';
+  memcpy(text, at, (size_t)(end - at));
+  return (size_t)(end - at);
+}
+
+size_t lph_json_write_integer(char text[LPH_JSON_NUMBER_TEXT], int64_t n) {
+  return write_decimal(text, n < 0, n < 0 ? -(uint64_t)n : (uint64_t)n, 0);
+}
+
+/* Writes a float such as a price without printf. 0 if it needs an exponent or more than DBL_DIG
+ * digits. The units and the scale are exact, so the division rounds as strtod does. No two decimals
+ * of up to DBL_DIG digits share a double, so the first match is what write_shortest would find. */
+static size_t write_short_decimal(char text[FLOAT_TEXT], double x) {
+  double size = fabs(x), scale = 10;
+  bool needs_exponent = size != 0 && size < 1e-4;
+  if (needs_exponent || FLT_EVAL_METHOD != 0) return 0;
+  for (int places = 1; size * scale < 1e15; places++, scale *= 10) {
+    int64_t units = (int64_t)(size * scale + 0.5);
+    if ((double)units / scale == size)
+      return write_decimal(text, signbit(x), (uint64_t)units, places);
   }
-  luaL_addlstring(&out, text, (size_t)(end - text));
-  luaL_pushresult(&out);
+  return 0;
+}
+
+size_t lph_json_write_float(char text[LPH_JSON_NUMBER_TEXT], double x) {
+  size_t length = write_short_decimal(text, x);
+  if (length > 0) return length;
+  locale_t former = use_c_locale();
+  write_shortest(text, x);
+  uselocale(former);
+  return strlen(text);
 }
 
 static bool keeps_all(const char *text, const char *end, int digits) {

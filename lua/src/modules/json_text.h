@@ -1,5 +1,5 @@
-/* Passes over JSON text for what jansson does not offer: a limit on the number of values, and a
- * precision for each float. None depends on the locale or on jansson's version. */
+/* What jansson does not offer for JSON text: a limit on the number of values, and the shortest text
+ * of each number. Neither depends on the locale or on jansson's version. */
 #ifndef LPH_JSON_TEXT_H
 #define LPH_JSON_TEXT_H
 
@@ -11,12 +11,15 @@ enum { LPH_JSON_EXACT_DIGITS = 17 }; /* with which no double changes */
  * least the number of values before the first error. */
 size_t lph_json_count_values(const char *text, size_t n);
 
-/* The functions that follow take valid JSON that ends with a NUL. */
+enum { LPH_JSON_NUMBER_TEXT = 32 };
 
-/* Pushes the text with each float in the fewest digits that are read back exactly. [-0, +1] */
-void lph_json_push_shortest(lua_State *L, const char *text);
+/* Both return the length, and need not write a NUL. A float is finite, and gets the fewest digits
+ * that are read back exactly. */
+size_t lph_json_write_integer(char text[LPH_JSON_NUMBER_TEXT], int64_t n);
+size_t lph_json_write_float(char text[LPH_JSON_NUMBER_TEXT], double x);
+
 /* The precision with which 0.3.0 has written all floats of the text: the lowest from 15 on that
- * changes none. 0 if there are no floats. */
+ * changes none. 0 if there are no floats. The text is valid JSON that ends with a NUL. */
 unsigned lph_json_common_digits(const char *text);
 
 #endif
