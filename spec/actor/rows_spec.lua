@@ -95,6 +95,26 @@ describe("rows", function()
     assert.same({ { cents = 101 }, { cents = 200 } }, (call(c, "all")))
   end)
 
+  it("are listed in one page whether they are saved, of an old version, written or attached", function()
+    local options, long = {}, ("k"):rep(255)
+    local c <close> = start({
+      put = function(_, key, value) actor.rows "map":put(key, value) end,
+      change_and_list = function()
+        local rows = actor.rows "map"
+        rows:put(3, "written")
+        rows:get(4).is_attached = true
+        return (rows:list())
+      end,
+    }, options)
+    call(c, "put", math.mininteger, "old")
+    options.state_version, options.migrate_state = 2, function() end
+    function options.migrate_row(_, value) return value .. " and migrated" end
+    restart(c)
+    for key, value in pairs { "saved", false, "replaced", {}, [long] = "long" } do call(c, "put", key, value) end
+    assert.same({ "old and migrated", "saved", false, "written", { is_attached = true }, "long" },
+      (call(c, "change_and_list")))
+  end)
+
   it("refuse a put beyond the limits only before the method's first effect, also in a replay", function()
     local c <close> = start { keys = keys, put = function(_, name, key, bytes)
       actor.rows(name):put(key, ("x"):rep(bytes))

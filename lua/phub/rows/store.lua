@@ -30,7 +30,13 @@ function stores.new(pid)
 end
 
 --- The rows of an actor that has none.
-stores.EMPTY = { tallies = {}, indexes = {}, record = function() end, index = function() return indexes.new {} end }
+stores.EMPTY = {
+  tallies = {},
+  indexes = {},
+  record = function() end,
+  values = function() return {}, true end,
+  index = function() return indexes.new {} end,
+}
 
 --- Has a reader's transaction keep the rows as they are now through later saves, until the result is closed.
 ---@param transaction phub.rows.transaction
@@ -43,6 +49,19 @@ end
 ---@param name string
 ---@return phub.rows.record?
 function Store:record(name) return check_readable(self.pid, core.once_saved_record(self.pid, name)) end
+
+--- Unpacks many rows in one call. It leaves a gap for each row that the caller has to read with `record`: those with a
+--- key in `written` or `attached`, those of another version, and those that cannot be read.
+---@param prefix string
+---@param keys phub.rows.key[]
+---@param version? integer  nil: any
+---@param written table<phub.rows.key, any>
+---@param attached table<phub.rows.key, any>
+---@return table<integer, any> values  at the places of their keys
+---@return boolean has_gaps
+function Store:values(prefix, keys, version, written, attached)
+  return core.once_row_values(self.pid, prefix, keys, version, written, attached)
+end
 
 --- The keys of a collection's saved rows. The caller must not change the result.
 ---@param collection string

@@ -186,9 +186,14 @@ end
 ---@return any[] values
 ---@return phub.rows.key[] keys
 function Transaction:list(c, range)
-  local index, values = index_of(self, c), {}
+  local index = index_of(self, c)
   local keys = (range.last and index.last or index.first)(index, range.from, range.below, range.last or range.first)
-  for i, key in ipairs(keys) do values[i] = self:get(c, key, false) end
+  local version = self.rules.migrate_row and self.rules.state_version
+  local values, has_gaps = self.store:values(c.prefix, keys, version, c.writes, c.attached)
+  if not has_gaps then return values, keys end
+  for i, key in ipairs(keys) do
+    if values[i] == nil then values[i] = self:get(c, key, false) end
+  end
   return values, keys
 end
 
