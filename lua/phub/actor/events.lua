@@ -5,6 +5,7 @@
 local ask = require "phub.peer.ask"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
+local idle_states = require "phub.actor.base.idle_states"
 local jobs = require "phub.actor.tasks.jobs"
 local json = require "phub.json"
 local mistakes = require "phub.actor.base.mistakes"
@@ -115,7 +116,7 @@ local function emit_in_method(instance, child, event)
     local new = { id = child.id, events = {}, bytes = 0, incarnation = records.incarnation(instance) }
     instance.batch = new
     run:on_commit(function()
-      instance.batch, new.packed = nil, core.once_pack_state(instance.data)
+      instance.batch, new.packed = nil, idle_states.pack(instance.data)
       if new.packed then publish(instance, new) else publish_gap(new.id) end
     end)
   end

@@ -11,6 +11,7 @@ local entry_points = require "phub.internal.entry_points"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.base.helpers"
 local history = require "phub.actor.observe.history"
+local idle_states = require "phub.actor.base.idle_states"
 local messages = require "phub.actor.base.messages"
 local migration = require "phub.actor.state.migration"
 local mistakes = require "phub.actor.base.mistakes"
@@ -34,6 +35,13 @@ local server = {}
 local DISCARDED = "%s:%s has refused as its actor's first method, and has had no effect, so its changes and " ..
   "timers are discarded, and no task is started. To keep them, return a value instead of a refusal, or create the " ..
   "actor with another method"
+
+-- The state as tables. An instance whose state is packed does not keep them.
+local function data_of(instance)
+  local data = instance.data
+  if type(data) ~= "string" then return data end
+  return states.adopt(instance.def, core.once_unpack(data))
+end
 
 local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
 
@@ -123,6 +131,7 @@ local function perform(instance, message)
 end
 
 local function run(instance, message)
+  instance.data = data_of(instance)
   local reply, call = perform(instance, message), instance.call
   if call and not call.reply then call.reply = reply end
   instance.has_refused = reply.reason ~= nil or reply.cancelled == true
@@ -216,7 +225,7 @@ local function run_began(instance, once_run, value, id)
   local call = new_call(instance, once_run, value, id)
   instance.call = call
   if not call then return end
-  if def.history and not instance.history then instance.history = history.new(instance.data or def.state) end
+  if def.history and not instance.history then instance.history = history.new(data_of(instance) or def.state) end
   observers.begin(call)
 end
 
@@ -244,6 +253,18 @@ local function reset(instance, saved)
   if instance.new_timers then instance.new_timers = nil end
   instance.is_deleted, instance.refusal, instance.transaction = false, nil, nil
   instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
+end
+
+local function set_saved_state(instance, packed)
+  if not idle_states.stays_packed(instance.def, packed) then return reset(instance, core.once_unpack(packed)) end
+  reset(instance, nil)
+  instance.data = packed
+end
+
+-- No method may follow a move, or the wake-up by a reader.
+local function state_loaded(instance)
+  local packed = core.once_saved_state(core.self())
+  if packed and idle_states.stays_packed(instance.def, packed) then instance.data = packed end
 end
 
 local function ttl_of(message)
@@ -311,7 +332,7 @@ function server.module(def)
     handle_call = run,
     handle_cast = run_unanswered,
     handle_info = handle_info,
-    prepare_handover_state = function(instance) return instance.data end,
+    prepare_handover_state = data_of,
     alter_handover_state = restore,
     state_version = def.state_version,
     migrate_state = def.migrate_state and function(saved, version) return migrate(def, saved, version) end,
@@ -327,7 +348,8 @@ function server.module(def)
     check_timer = check_timer,
     timer_discarded = timer_discarded,
     may_change_from = false,
-    set_saved_state = function(instance, packed) reset(instance, core.once_unpack(packed)) end,
+    set_saved_state = set_saved_state,
+    state_loaded = state_loaded,
     fields_of = function(instance) return instance.fields end,
     attached_rows = attached_rows,
     attach_row = attach_row,

@@ -301,7 +301,7 @@ local function resume(self, name)
   if self.is_cancelled then cancels.limit_cleanup(self) end
   if self.journal then return callback.replay(self) end
   if self.ended and self.ended.erasure then return erasure.complete(self) end
-  if core.once_has_state() then return end
+  if core.once_has_state() then return self.host.state_loaded(self.state) end
   self.saved_by = "init"
   save(self)
 end

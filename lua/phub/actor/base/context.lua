@@ -6,7 +6,7 @@ local context = {}
 
 ---@class phub.actor.instance  the state of an actor's gen_server
 ---@field def phub.actor.definition
----@field data? table  `self`, which is what is saved; nil while the actor does not exist
+---@field data? table|string  `self`, which is saved, and may be packed between methods; nil while there is no actor
 ---@field fields? table|false  `self` of the running method, also while the actor does not exist yet
 ---@field caller? string  of the running method, as are the next fields
 ---@field call? phub.actor.call|false  unless the method is only counted

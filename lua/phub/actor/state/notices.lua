@@ -8,6 +8,7 @@
 --   3. A notice with the current number was therefore made after the read had ended, and its state is at least as new.
 --   4. Notices of one process arrive in order. After one from another instance of the actor, the subscriber reads again.
 local core = require "phub.core"
+local idle_states = require "phub.actor.base.idle_states"
 local once = require "phub.once"
 
 local notices = {}
@@ -31,7 +32,7 @@ function notices.topic(id) return ("phub.actor " .. id):sub(1, TOPIC_BYTES) end
 -- ---- the actor -----------------------------------------------------------------------------------
 
 ---@class phub.actor.announcer  the state of an actor's gen_server
----@field data? table
+---@field data? table|string
 ---@field topic? string
 ---@field announced_at? number
 ---@field owes_notice boolean  the last notice has failed for lack of memory
@@ -42,7 +43,7 @@ local function notice_with_state(instance)
   local numbers = core.subscribers(instance.topic)
   for _, number in next, numbers do
     if number ~= true then
-      local packed = core.once_pack_state(instance.data)
+      local packed = idle_states.pack(instance.data)
       local incarnation = core.once_saved_record(core.self(), once.INCARNATION)
       if not packed or #packed > MAX_STATE_BYTES or incarnation == false then return nil end
       return { id = select(2, core.once_child()), sender = core.self(), packed = packed, incarnation = incarnation,

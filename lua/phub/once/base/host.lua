@@ -24,6 +24,10 @@ DEFAULT.is_default = never
 ---@type fun(state: any, packed: string)
 DEFAULT.set_saved_state = nothing
 
+--- Follows the start of an instance that has taken over a saved state, has saved it again, and has nothing to replay.
+---@type fun(state: any)
+DEFAULT.state_loaded = nothing
+
 --- What a marked run has changed beside the state.
 ---@type fun(state: any): phub.once.records?
 DEFAULT.changed_records = nothing
