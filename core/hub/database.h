@@ -87,9 +87,8 @@ typedef enum ph_db_kind {
   PH_DB_CONVERT,
 
   PH_DB_FIND = 20, /* a row CHILD, if there is such a child */
-  /* The same, its row STATE, and rows KEYED, of which one may come twice. Records with binary keys
-   * are left out unless m is 1, except for an actor's incarnation "I" and the summary "W" of its
-   * rows. A segment comes as its stub. n: 0, or the position from a row MORE. */
+  /* The same, its row STATE, and rows KEYED, of which one may come twice. A segment comes as its
+   * stub. m: a ph_db_extent; n: 0, or the position from a row MORE. */
   PH_DB_LOAD,
   PH_DB_SESSIONS, /* a row SESSION for each session of the hub */
   PH_DB_MARKS,    /* a row ID for each child of this session that is PH_DB_STOPPED */
@@ -103,6 +102,14 @@ typedef enum ph_db_kind {
   PH_DB_UPTIME, /* a row STATE, if one is stored */
   PH_DB_SEGMENT /* a row STATE with the body, if there is one. n, m: its ph_segment_name */
 } ph_db_kind;
+
+/* The records of a PH_DB_LOAD. Each extent has an actor's incarnation "I" and the summary "W" of
+ * its rows. */
+typedef enum ph_db_extent {
+  PH_DB_TIMERS, /* also those without binary keys */
+  PH_DB_ALL_RECORDS,
+  PH_DB_BARE /* no others. The function of 0.7.0 takes this for PH_DB_TIMERS */
+} ph_db_extent;
 
 typedef enum ph_db_row_kind {
   PH_DB_OPEN,    /* a: one ph_db_outcome for each operation of a write */

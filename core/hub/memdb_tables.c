@@ -412,10 +412,11 @@ static ph_key unwrap(const uint8_t *p, size_t n) {
   return ph_r_next(&r, &t) ? key_of(NULL) : (ph_key){t.ptr, t.len};
 }
 
-static bool is_read_with_state(ph_key packed) {
+static bool is_in_extent(ph_key packed, int64_t extent) {
   uint8_t tag = packed.n ? *(const uint8_t *)packed.p : 0;
-  return tag < 0xc4 || tag > 0xc6 || ph_key_is(&packed, "\xc4\x01W", 3) ||
-         ph_key_is(&packed, "\xc4\x01I", 3);
+  bool is_binary = tag >= 0xc4 && tag <= 0xc6;
+  if (extent == PH_DB_ALL_RECORDS || (extent == PH_DB_TIMERS && !is_binary)) return true;
+  return ph_key_is(&packed, "\xc4\x01W", 3) || ph_key_is(&packed, "\xc4\x01I", 3);
 }
 
 /* A position is 1 + the top 56 bits of the key's hash, and a page is a range of positions. */
@@ -424,11 +425,11 @@ static void read_records(call *c, const entry *e, const ph_db_op *op) {
   int64_t pages = (int64_t)ph__keyed_count(&e->records) / LOADED_RECORDS + 1;
   int64_t end = op->n + last / (pages < MOST_PAGES ? pages : MOST_PAGES) + 1;
   ph_index_iter it = {0};
-  if (op->m != 1) end = last + 1;
+  if (op->m != PH_DB_ALL_RECORDS) end = last + 1;
   for (const ph_keyed_record *x; (x = ph__keyed_next(&e->records, &it));) {
     ph_key key = unwrap(x->key, x->key_len), value = ph__record_value(x);
     int64_t position = 1 + (int64_t)(ph_hash(key.p, key.n, 0) >> 8);
-    if (position < op->n || position >= end || (op->m != 1 && !is_read_with_state(key))) continue;
+    if (position < op->n || position >= end || !is_in_extent(key, op->m)) continue;
     uint8_t stub[PH_SEGMENT_STUB];
     value = unwrap(value.p, value.n);
     if (ph_is_segment_key(key)) value = ph_segment_stub(value.n, stub);

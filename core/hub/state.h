@@ -26,11 +26,17 @@ uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len);
  * child starts, ends or moves, or another node has it. PH_ENOTFOUND: the child does not save.
  * PH_EPARTITIONED, PH_ENOMEM. */
 
+/* Which records come with a state. */
+typedef enum ph_extent {
+  PH_BARE,        /* only an actor's incarnation, and the summary of its rows */
+  PH_WITH_TIMERS, /* all that an instance begins with */
+  PH_WITH_ROWS    /* those, and the rows of an actor */
+} ph_extent;
+
 /* The waiter gets the state as a reply, once it is committed and is known to have been the latest
- * one. The reply is empty if the child has saved nothing yet. Its records include the rows of an
- * actor only on request. */
+ * one. The reply is empty if the child has saved nothing yet. */
 int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
-                      bool with_rows) PH_MUST_CHECK;
+                      ph_extent extent) PH_MUST_CHECK;
 /* The state that ph_hub_replace_state would replace now (owned), or NULL. It may be uncommitted. */
 int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
                       ph_bytes **state) PH_MUST_CHECK;

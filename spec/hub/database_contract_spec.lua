@@ -147,6 +147,14 @@ local function examples(connect)
     assert.equal(1, (b:count_records "x"))
   end)
 
+  it("loads a bare state without timers, but with an actor's incarnation and the summary of its rows", function()
+    a:start "x"
+    a:fill("x", 3)
+    a:write({ SAVE, "x", a = "state" }, { RECORD, "x", a = "\xc4\1I", b = "1" },
+      { RECORD, "x", a = "\xc4\1W", b = "2" })
+    assert.same({ "spec", "state", "\xc4\1I", "\xc4\1W" }, b:read { LOAD, "x", m = 2 })
+  end)
+
   it("loads a stub for a segment, and its body on request", function()
     local name, body = "\xc4\x11s" .. (">i8i8"):pack(1, -2), "\xc4\x04body"
     a:start "x"
@@ -234,7 +242,7 @@ describe("the database of a hub", function()
         local reads = { { SESSIONS }, { MARKS }, { LIST, pick(IDS) }, { DUE, pick(IDS), n = pick { -1, 0 }, m = 5 } }
         reads[#reads + 1] = { STOPS, n = math.random(4) }
         reads[#reads + 1] = { TOKEN, pick(IDS) }
-        for _, id in ipairs(IDS) do reads[#reads + 1] = { LOAD, id, m = math.random(0, 1) } end
+        for _, id in ipairs(IDS) do reads[#reads + 1] = { LOAD, id, m = math.random(0, 2) } end
         both(READ, all[i].id, all[i].batch, reads)
       end
     end

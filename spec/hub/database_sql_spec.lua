@@ -1,6 +1,7 @@
 -- What the SQL functions cost, how they treat bad rows, and what the view phub.states shows.
 local core = require "phub.core"
 local database_session = require "spec.support.database_session"
+local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 local state_json = require "phub.command.state.json"
@@ -111,6 +112,42 @@ describe("the schema phub", function()
       a:write()
       assert.equal(left, server:sql "select (select count(*) from phub.record), count(*) from phub.child")
     end
+  end)
+
+  describe("that 0.7.0 has made", function()
+    local function load_bare(url)
+      local connection <close> = assert(core.database_connect(url))
+      connection:attach "h"
+      local session = database_session.open(connection)
+      local id = "child" .. session.id
+      session:start(id)
+      session:fill(id, 0)
+      return session:read { LOAD, id, m = 2 }
+    end
+
+    before_each(function()
+      server:sql "drop schema phub cascade"
+      server:sql(folders.read "spec/samples/stored-0.7.0/phub.sql")
+    end)
+
+    it("gets the read without timers, also while a dump holds its tables", function()
+      local _ <close> = server:hold "lock phub.format, phub.child, phub.record, phub.session in access share mode"
+      assert.same({ "spec", "state" }, load_bare(server.url))
+    end)
+
+    it("keeps the old read for a user who may not replace it, until the owner connects", function()
+      server:sql [[create role guest login; grant usage on schema phub to guest;
+        grant all on all tables in schema phub to guest; grant all on all sequences in schema phub to guest]]
+      local guest = server.url:gsub("//phub@", "//guest@")
+      assert.same({ "spec", "state", "\xa1t" }, load_bare(guest))
+      assert(core.database_connect(server.url)):close()
+      assert.same({ "spec", "state" }, load_bare(guest))
+    end)
+
+    it("admits a connection that can only read", function()
+      local settings = " target_session_attrs=any options='-c default_transaction_read_only=on'"
+      assert(core.database_connect(server.database .. settings)):close()
+    end)
   end)
 
   it("skips a locked row with its records and fields", function()

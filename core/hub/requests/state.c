@@ -46,34 +46,33 @@ static int find_saver(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_s
   return ph__is_about_to_end((*out)->child) ? PH_EBUSY : 0;
 }
 
-static int read_value(ph_handle *handle, bool with_rows, ph_bytes **state) {
-  int err = handle->backend->load ? handle->backend->load(handle, with_rows) : 0;
+static ph_bytes *join(ph_handle *handle, ph_extent extent) {
+  const ph_backend *backend = handle->backend;
+  if (extent == PH_WITH_TIMERS) return backend->read(handle);
+  ph_key state = ph__bytes_key(backend->state(handle));
+  if (extent == PH_BARE)
+    return ph__keyed_join_bare(handle->hub->env, state, backend->records(handle));
+  return ph__keyed_join_rows(handle->hub->env, state, backend->records(handle));
+}
+
+static int read_value(ph_handle *handle, ph_extent extent, ph_bytes **state) {
+  int err = handle->backend->load ? handle->backend->load(handle, extent == PH_WITH_ROWS) : 0;
   if (err) return err;
-  *state = handle->has_state ? handle->backend->read(handle) : NULL;
+  *state = handle->has_state ? join(handle, extent) : NULL;
   return handle->has_state && !*state ? PH_ENOMEM : 0;
 }
 
 int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_bytes **state) {
   ph_saver *s;
   int err = find_saver(h, id, len, waiter, &s);
-  return err ? err : read_value(&s->handle, false, state);
+  return err ? err : read_value(&s->handle, PH_WITH_TIMERS, state);
 }
 
-static int add_rows(ph_handle *handle, ph_bytes **joined) {
-  ph_key state, records;
-  ph__keyed_split(*joined, &state, &records);
-  ph_bytes *whole = ph__keyed_join_rows(handle->hub->env, state, handle->backend->records(handle));
-  ph_bytes_unref(handle->hub->env, *joined);
-  *joined = whole;
-  return whole ? 0 : PH_ENOMEM;
-}
-
-int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, bool with_rows) {
+int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_extent extent) {
   ph_saver *s;
   ph_bytes *state = NULL;
   int err = find_saver(h, id, len, waiter, &s);
-  if (!err) err = read_value(&s->handle, with_rows, &state);
-  if (!err && state && with_rows) err = add_rows(&s->handle, &state);
+  if (!err) err = read_value(&s->handle, extent, &state);
   if (!err)
     err = ph__saver_confirm(s, waiter, state ? (ph_key){state->data, state->len} : (ph_key){0});
   ph_bytes_unref(h->env, state);

@@ -18,19 +18,28 @@ __asm__(".section .rodata\n"
         ".incbin \"core/storage/postgres/sql/read.sql\"\n"
         ".incbin \"core/storage/postgres/sql/convert.sql\"\n"
         ".byte 0\n"
+        ".globl lph_read_function\n"
+        ".hidden lph_read_function\n"
+        "lph_read_function: .incbin \"core/storage/postgres/sql/read.sql\"\n"
+        ".byte 0\n"
         ".previous\n");
-__attribute__((visibility("hidden"))) extern const char lph_schema[], lph_functions[];
+__attribute__((visibility("hidden"))) extern const char lph_schema[], lph_functions[],
+    lph_read_function[];
 
 enum { LEAST_FORMAT = 3 };                           /* on which a node serves */
 enum { CONVERT_ATTEMPTS = 10, SILENT_ATTEMPTS = 8 }; /* half a second apart */
 
 #define HAS_TABLE(name)                                                                            \
   "exists (select from pg_tables where schemaname = 'phub' and tablename = '" name "')"
-#define HAS_FUNCTION(name)                                                                         \
+#define HAS_FUNCTION_WHERE(condition)                                                              \
   "exists (select from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = "     \
-  "'phub' and proname = '" name "')"
+  "'phub' and " condition ")"
+#define HAS_FUNCTION(name)    HAS_FUNCTION_WHERE("proname = '" name "'")
 #define HAS_USABLE_FUNCTIONS  HAS_FUNCTION("admit")
 #define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("await_silent_sessions")
+#define HAS_CURRENT_READ                                                                           \
+  HAS_FUNCTION_WHERE("proname = 'read_2' and strpos(prosrc, 'bare_extent') > 0")
+#define IS_UP_TO_DATE HAS_CURRENT_FUNCTIONS " and " HAS_CURRENT_READ
 
 /* The advisory lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the
  * right to create schemas even if the schema exists. lock_timeout leaves autovacuum time to yield.
@@ -47,8 +56,11 @@ static const char INSTALL_BEGIN[] =
     "if not " HAS_TABLE("batch") " then\n";
 /* lph_pg_set_up reports that a user may not replace the functions. */
 static const char INSTALL_FUNCTIONS[] = "end if; if not " HAS_CURRENT_FUNCTIONS " then begin\n";
-static const char INSTALL_END[] =
-    "exception when insufficient_privilege then end; end if; end $install$; commit";
+/* The read of 0.7.0 is only slower, so no failure to replace it keeps a node out. Replacing that
+ * function alone locks no table. */
+static const char INSTALL_READ[] = "exception when insufficient_privilege then end; end if;"
+                                   "if not " HAS_CURRENT_READ " then begin\n";
+static const char INSTALL_END[] = "exception when others then end; end if; end $install$; commit";
 
 static int install(lph_pg *pg) {
   ph_buf sql;
@@ -57,6 +69,8 @@ static int install(lph_pg *pg) {
   ph_w_raw(&sql, lph_schema, strlen(lph_schema));
   ph_w_raw(&sql, INSTALL_FUNCTIONS, strlen(INSTALL_FUNCTIONS));
   ph_w_raw(&sql, lph_functions, strlen(lph_functions));
+  ph_w_raw(&sql, INSTALL_READ, strlen(INSTALL_READ));
+  ph_w_raw(&sql, lph_read_function, strlen(lph_read_function));
   ph_w_raw(&sql, INSTALL_END, sizeof INSTALL_END);
   int err = sql.oom ? lph_pg_fail(pg, PH_ENOMEM, "out of memory")
                     : lph_pg_command(pg, (const char *)ph_buf_at(&sql));
@@ -125,7 +139,7 @@ int lph_pg_set_up(lph_pg *pg) {
   enum { READS_COMMITTED, HAS_SCHEMA, IS_USABLE, IS_INSTALLED, FACTS };
   static const char survey[] =
       "select current_setting('default_transaction_isolation') like "
-      "'read %', " HAS_TABLE("format") ", " HAS_USABLE_FUNCTIONS ", " HAS_CURRENT_FUNCTIONS;
+      "'read %', " HAS_TABLE("format") ", " HAS_USABLE_FUNCTIONS ", " IS_UP_TO_DATE;
   int64_t facts[FACTS] = {0};
   int err = check_server(pg);
   if (err || (err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;

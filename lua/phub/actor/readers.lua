@@ -12,6 +12,7 @@ local core = require "phub.core"
 local cpu_shares = require "phub.inspect.cpu_shares"
 local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
+local format = require "phub.rows.format"
 local helpers = require "phub.actor.base.helpers"
 local messages = require "phub.actor.base.messages"
 local mistakes = require "phub.actor.base.mistakes"
@@ -193,7 +194,7 @@ end
 local function read_fetched(def, name, body, timeout)
   local packed, err = states.fetch(def, name, timeout)
   if packed == nil then return nil, err end
-  if packed and def.rows and (core.state_unpack(packed) or {}).summary then return nil end
+  if packed and def.rows and core.state_record(packed, format.SUMMARY) then return nil end
   local message = core.once_unpack(body)
   local call = begin_read(def, registry.id(def, name), message)
   return end_read(call, once.perform_read(function() return read_packed(packed, def, name, message, call) end, timeout))

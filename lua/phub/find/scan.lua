@@ -45,7 +45,9 @@ local function read_deferred(hub_id, plan, selection, deferred, answer, deadline
   for first = 1, #deferred, READS do
     local reads, last, ms = {}, math.min(first + READS - 1, #deferred), math.min(READ_MS, task.left(deadline))
     local due = core.now() + ms
-    for i = first, last do reads[i] = task.spawn(core.state_read, hub_id, plan.type .. ":" .. deferred[i][1], ms) end
+    for i = first, last do
+      reads[i] = task.spawn(core.state_read, hub_id, plan.type .. ":" .. deferred[i][1], ms, "bare")
+    end
     for i = first, last do
       local name, id_hash, epoch_hash = table.unpack(deferred[i])
       local packed, err = reads[i]:await(task.left(due))

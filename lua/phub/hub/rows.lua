@@ -24,10 +24,10 @@ end
 ---@param what "find"|"load"|"list"|"token"
 ---@param id string
 ---@param ms number
----@param all_records? boolean
+---@param extent? "bare"|"timers"|"all"  the records of a load; by default the timers
 ---@return any[][]?, phub.error?
-local function read(hub, what, id, ms, all_records)
-  local future, err = core.database_read(hub, what, id, all_records)
+local function read(hub, what, id, ms, extent)
+  local future, err = core.database_read(hub, what, id, extent)
   return await(future, err, ms)
 end
 
@@ -94,7 +94,7 @@ end
 ---@param ms number
 ---@return string?, phub.error?
 function rows.state_with_records(hub, id, ms)
-  local found, err = read(hub, "load", id, ms, true)
+  local found, err = read(hub, "load", id, ms, "all")
   if not found then return nil, err end
   return join(found)
 end
@@ -103,11 +103,12 @@ end
 ---@param hub phub.hub_or_id
 ---@param ids string[]
 ---@param ms number
+---@param extent? phub.states.extent
 ---@return phub.states.entry[]
 ---@return table<integer, string> specs  packed, at the same places
-function rows.states(hub, ids, ms)
+function rows.states(hub, ids, ms, extent)
   local deadline, futures, errors, entries, specs = core.now() + ms, {}, {}, {}, {}
-  for i, id in ipairs(ids) do futures[i], errors[i] = core.database_read(hub, "load", id) end
+  for i, id in ipairs(ids) do futures[i], errors[i] = core.database_read(hub, "load", id, extent) end
   for i, id in ipairs(ids) do
     local found, err = await(futures[i], errors[i], math.max(deadline - core.now(), 0))
     local packed
@@ -127,14 +128,14 @@ end
 ---@param deadline number
 ---@return string?
 function rows.whole_sleeper(hub, id, deadline)
-  local function load(all_records)
-    local found = read(hub, "load", id, math.max(deadline - core.now(), 0), all_records)
+  local function load(extent)
+    local found = read(hub, "load", id, math.max(deadline - core.now(), 0), extent)
     local has_no_owner = found and found[1] and found[1][Z] == 0
     if found and has_no_owner then return (join(found)) end
   end
-  local before = rows.exist(hub) and load(false)
-  local whole = before and load(true)
-  if whole and load(false) == before then return whole end
+  local before = rows.exist(hub) and load "timers"
+  local whole = before and load "all"
+  if whole and load "timers" == before then return whole end
 end
 
 --- Waits until the spec of a restart is in the child's row. False: a failure has undone the restart.

@@ -19,6 +19,10 @@ local WINDOW = 32             -- reads that a holder has under way for one reque
 local PIECE_BYTES, PIECES = 16384, 32 -- of a state with its rows: in one string, and in one message
 local ANSWER_BYTES = 1 << 20  -- a holder begins no further window after this much
 
+--- The records that come with a state; by default "timers". A bare state has only an actor's incarnation and the summary
+--- of its rows, unless it comes from a node or an SQL function of 0.7.0.
+---@alias phub.states.extent "bare"|"timers"
+
 ---@class phub.states.entry
 ---@field id string
 ---@field packed? string  for core.state_unpack
@@ -118,13 +122,14 @@ end
 ---@param hub_id string
 ---@param ids string[]
 ---@param ms number
+---@param extent? phub.states.extent
 ---@return phub.states.entry[]
-local function read_window(hub_id, ids, ms)
+local function read_window(hub_id, ids, ms, extent)
   local deadline, reads, entries = core.now() + ms + LATE_MS, {}, {}
   for i, id in ipairs(ids) do
     reads[i] = core.future_new()
     core.spawn(function()
-      local ok, packed, err = pcall(core.state_read, hub_id, id, ms)
+      local ok, packed, err = pcall(core.state_read, hub_id, id, ms, extent)
       if not ok then packed, err = nil, core.error("exit", tostring(packed)) end
       reads[i]:resolve(not is_busy(err) and { id = id, packed = packed, err = err })
     end)
@@ -151,11 +156,13 @@ end
 ---@param ids string[]
 ---@param ms number
 ---@param say fun(entries: phub.states.entry[])
+---@param extent? phub.states.extent
 ---@return true
-function states.read_here(hub_id, ids, ms, say)
+function states.read_here(hub_id, ids, ms, say, extent)
   local bytes, deadline = 0, core.now() + ms
   for first = 1, #ids, WINDOW do
-    local entries = read_window(hub_id, table.move(ids, first, math.min(first + WINDOW - 1, #ids), 1, {}), ms)
+    local window = table.move(ids, first, math.min(first + WINDOW - 1, #ids), 1, {})
+    local entries = read_window(hub_id, window, ms, extent)
     for _, entry in ipairs(entries) do bytes = bytes + #(entry.packed or "") end
     if entries[1] then deliver(entries, say) end
     if bytes >= ANSWER_BYTES or core.now() >= deadline then break end
@@ -187,10 +194,11 @@ end
 ---@param ids string[]
 ---@param ms number
 ---@param say fun(entries: phub.states.entry[])
+---@param extent? phub.states.extent
 ---@return true?, phub.error?
-function states.read(hub_id, ids, ms, say)
+function states.read(hub_id, ids, ms, say, extent)
   if rows.exist(hub_id) then
-    deliver(rows.states(hub_id, table.move(ids, 1, math.min(WINDOW, #ids), 1, {}), ms), say)
+    deliver(rows.states(hub_id, table.move(ids, 1, math.min(WINDOW, #ids), 1, {}), ms, extent), say)
     return true
   end
   local deadline, has_answered = core.now() + ms, false
@@ -202,7 +210,7 @@ function states.read(hub_id, ids, ms, say)
     local groups, failed = by_node(hub_id, ids, deadline)
     if failed[1] then pass_on(failed) end
     for node, its_ids in pairs(groups) do
-      local _, err = ask_holder(node, { "states_here", hub_id, its_ids, left(deadline) }, deadline, pass_on)
+      local _, err = ask_holder(node, { "states_here", hub_id, its_ids, left(deadline), extent }, deadline, pass_on)
       if err and err.code ~= "noconnection" and err.code ~= "node_receive_timeout" then return nil, err end
       if has_answered then break end
     end
@@ -215,31 +223,32 @@ function states.read(hub_id, ids, ms, say)
   return true
 end
 
-ask.handle("state_here", function(_, hub_id, id, ms) return core.state_read(hub_id, id, ms) end)
+ask.handle("state_here", function(_, hub_id, id, ms, extent) return core.state_read(hub_id, id, ms, extent) end)
 
 -- Returns nothing unless a holder is known.
-local function read_from_holder(hub_id, id, ms)
+local function read_from_holder(hub_id, id, ms, extent)
   if rows.exist(hub_id) or core.is_partitioned(hub_id) then return nil end
   local holder = core.child_holder(hub_id, id, 1)
   if not holder then return nil end
-  if holder == core.node_self() then return core.state_read(hub_id, id, ms) end
-  return ask.node(holder, { "state_here", hub_id, id, ms }, ms + ANSWER_MS)
+  if holder == core.node_self() then return core.state_read(hub_id, id, ms, extent) end
+  return ask.node(holder, { "state_here", hub_id, id, ms, extent }, ms + ANSWER_MS)
 end
 
 --- One child's state, which usually takes one question.
 ---@param hub_id string
 ---@param id string
 ---@param ms number
+---@param extent? phub.states.extent
 ---@return string? packed
 ---@return phub.error?  as in a phub.states.entry
-function states.read_one(hub_id, id, ms)
+function states.read_one(hub_id, id, ms, extent)
   local deadline = core.now() + ms
-  local packed, err = read_from_holder(hub_id, id, ms)
+  local packed, err = read_from_holder(hub_id, id, ms, extent)
   if packed then return packed end
   if err and err.code == "not_found" then return nil, err end
   if err and left(deadline) == 0 then return nil, timed_out(hub_id, id) end
   local entry
-  local ok, problem = states.read(hub_id, { id }, left(deadline), function(entries) entry = entries[1] end)
+  local ok, problem = states.read(hub_id, { id }, left(deadline), function(entries) entry = entries[1] end, extent)
   if not ok then return nil, problem end
   return entry.packed, entry.err
 end
@@ -288,7 +297,7 @@ end
 ---@param say fun(pieces: string[])
 ---@return true?, phub.error?
 function states.read_whole_here(hub_id, id, ms, say)
-  local packed, err = core.state_read(hub_id, id, ms, true)
+  local packed, err = core.state_read(hub_id, id, ms, "rows")
   if not packed then return nil, err end
   return say_in_pieces(packed, say)
 end

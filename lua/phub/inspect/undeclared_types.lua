@@ -35,7 +35,7 @@ local function is_live_actor(id)
   local row = rows.exist(HUB) and rows.find(HUB, id)
   local spec = row and row.spec or core.child_lookup(HUB, id)
   if not spec or spec.start[1] ~= "phub.actor.types" then return false end
-  local packed = states.read_one(HUB, id, ASK_MS)
+  local packed = states.read_one(HUB, id, ASK_MS, "bare")
   return packed ~= nil and select(2, core.state_value(packed)) ~= nil
 end
 

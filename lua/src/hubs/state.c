@@ -14,7 +14,7 @@
 #include "wire/writer.h"
 
 enum { A_HUB = 1, A_ID, A_MS, A_VALUE, A_VERSION, A_REVISION, A_CHANGES };
-enum { A_WITH_ROWS = A_VALUE }; /* of a read */
+enum { A_EXTENT = A_VALUE }; /* of a read */
 
 typedef struct revision {
   char text[sizeof "0123456789abcdef"];
@@ -80,18 +80,21 @@ static int was_read(lua_State *L, int status, lua_KContext k) {
 }
 
 static int read_again(lua_State *L, int status, lua_KContext k) {
+  static const char *const extents[] = {
+      [PH_BARE] = "bare", [PH_WITH_TIMERS] = "timers", [PH_WITH_ROWS] = "rows", NULL};
+  ph_extent extent = (ph_extent)luaL_checkoption(L, A_EXTENT, "timers", extents);
   request q;
   (void)status;
   int err = failure(k) ? failure(k) : begin(L, &q);
   if (err) return lph_error(L, err, NULL);
-  err = ph_hub_read_state(q.hub, q.id, q.len, q.waiter, lua_toboolean(L, A_WITH_ROWS));
+  err = ph_hub_read_state(q.hub, q.id, q.len, q.waiter, extent);
   return await(L, &q, err, was_read, read_again);
 }
 
-/* state_read(hub, id, ms[, with rows]) -> the packed state and records. The error `busy` invites a
- * retry, and `not_found` says that the child has no saved state. */
+/* state_read(hub, id, ms[, "bare"|"timers"|"rows"]) -> the packed state and records. The error
+ * `busy` invites a retry, and `not_found` says that the child has no saved state. */
 static int state_read(lua_State *L) {
-  lua_settop(L, A_WITH_ROWS);
+  lua_settop(L, A_EXTENT);
   return read_again(L, LUA_OK, 0);
 }
 
@@ -155,7 +158,7 @@ static int replace_again(lua_State *L, int status, lua_KContext k) {
   ph_bytes_unref(ctx->env, saved);
 
   if (is_same) {
-    err = ph_hub_read_state(q.hub, q.id, q.len, q.waiter, false);
+    err = ph_hub_read_state(q.hub, q.id, q.len, q.waiter, PH_BARE);
     return await(L, &q, err, was_kept, replace_again);
   }
   if (would_reset(&q, new)) refusal = "the state of a durable child cannot be set to nil";

@@ -46,17 +46,18 @@ static void has_read(ph_hub *h, ph_query *q, int err) {
   ph_free(lph_env(x->ctx), x);
 }
 
-/* database_read(hub, "find"|"load"|"list"|"token", id[, all_records]) -> a future of the rows, as
- * in hub/database.h; or nil, err.
- */
+/* database_read(hub, "find"|"load"|"list"|"token", id[, "timers"|"all"|"bare"]) -> a future of the
+ * rows, as in hub/database.h; or nil, err. */
 static int database_read(lua_State *L) {
   static const char *const names[] = {"find", "load", "list", "token", NULL};
   static const int64_t kinds[] = {PH_DB_FIND, PH_DB_LOAD, PH_DB_LIST, PH_DB_TOKEN};
+  static const char *const extents[] = {
+      [PH_DB_TIMERS] = "timers", [PH_DB_ALL_RECORDS] = "all", [PH_DB_BARE] = "bare", NULL};
   lph_ctx *ctx = lph_get(L);
   size_t n;
   int64_t kind = kinds[luaL_checkoption(L, 2, NULL, names)];
   const char *id = luaL_checklstring(L, 3, &n);
-  bool all_records = lua_toboolean(L, 4);
+  int extent = luaL_checkoption(L, 4, "timers", extents);
   uint32_t future = lph_future_new(ctx, L);
   const lph_hub *hub = lph_hub_to(L, ctx, 1);
   int err = !hub                           ? PH_ENOTALIVE
@@ -75,7 +76,7 @@ static int database_read(lua_State *L) {
   x->future = future;
   ph_buf_init(&x->rows, lph_env(ctx));
   x->query = (ph_query){
-      .op = {.kind = kind, .id = {x->id, n}, .m = all_records}, .row = take_row, .done = has_read};
+      .op = {.kind = kind, .id = {x->id, n}, .m = extent}, .row = take_row, .done = has_read};
   ph_hub_query(hub->h, &x->query);
   return 1;
 }

@@ -69,6 +69,7 @@ typedef struct ph_backend {
   int (*load)(ph_handle *handle, bool with_records);
   /* The state, laid out by ph__keyed_join. NULL: `load` has failed. */
   ph_bytes *(*read)(ph_handle *handle);
+  const ph_bytes *(*state)(ph_handle *handle); /* without records, after `load`; borrowed */
   /* As last written; borrowed. Keys and rows are there only after `load`, but then for as long as
    * the child has a process. */
   const struct ph_keyed *(*records)(ph_handle *handle);

@@ -403,6 +403,10 @@ static ph_bytes *read_value(ph_handle *handle) {
   return ph__keyed_join(handle->hub->env, (ph_key){c->state->data, c->state->len}, &c->records);
 }
 
+static const ph_bytes *state_of(ph_handle *handle) {
+  return ((const claim *)handle->impl)->state;
+}
+
 static const ph_keyed *records_of(ph_handle *handle) {
   return &((const claim *)handle->impl)->records;
 }
@@ -496,6 +500,7 @@ const ph_backend ph__database_backend = {.excludes = true,
                                          .open = open_handle,
                                          .close = close_handle,
                                          .read = read_value,
+                                         .state = state_of,
                                          .records = records_of,
                                          .read_segment = read_segment,
                                          .write = write_value,

@@ -164,6 +164,10 @@ static ph_bytes *read_value(ph_handle *handle) {
   return ph__copy_read(handle->hub, ((const ph_writer *)handle->impl)->own);
 }
 
+static const ph_bytes *state_of(ph_handle *handle) {
+  return ((const ph_writer *)handle->impl)->own->state;
+}
+
 static const ph_keyed *records_of(ph_handle *handle) {
   return &((const ph_writer *)handle->impl)->own->records;
 }
@@ -259,6 +263,7 @@ const ph_backend ph__register_backend = {.open = open_handle,
                                          .close = close_handle,
                                          .load = load_value,
                                          .read = read_value,
+                                         .state = state_of,
                                          .records = records_of,
                                          .read_segment = read_segment,
                                          .write = write_value,

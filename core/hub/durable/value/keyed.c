@@ -438,6 +438,12 @@ void ph__write_without_bulk(const ph_keyed *k, ph_buf *out) {
   for (ph_section s = 0; s < PH_SECTION_KEYS; s++) ph__section_write(k, s, out);
 }
 
+static ph_bytes *take_joined(ph_buf *b) {
+  ph_bytes *joined = b->oom ? NULL : ph_bytes_new(b->env, ph_buf_at(b), ph_buf_size(b));
+  ph_buf_deinit(b);
+  return joined;
+}
+
 static ph_bytes *join(const ph_env *env, ph_key state, const ph_keyed *k, bool with_rows) {
   size_t count = ph__section_count(k, PH_SECTION_STATE);
   if (with_rows) count += ph__section_count(k, PH_SECTION_ROWS);
@@ -448,9 +454,7 @@ static ph_bytes *join(const ph_env *env, ph_key state, const ph_keyed *k, bool w
   ph_w_map(&b, (uint32_t)count);
   ph__section_write(k, PH_SECTION_STATE, &b);
   if (with_rows) ph__section_write(k, PH_SECTION_ROWS, &b);
-  ph_bytes *joined = b.oom ? NULL : ph_bytes_new(env, ph_buf_at(&b), ph_buf_size(&b));
-  ph_buf_deinit(&b);
-  return joined;
+  return take_joined(&b);
 }
 
 ph_bytes *ph__keyed_join(const ph_env *env, ph_key state, const ph_keyed *k) {
@@ -459,6 +463,19 @@ ph_bytes *ph__keyed_join(const ph_env *env, ph_key state, const ph_keyed *k) {
 
 ph_bytes *ph__keyed_join_rows(const ph_env *env, ph_key state, const ph_keyed *k) {
   return join(env, state, k, true);
+}
+
+ph_bytes *ph__keyed_join_bare(const ph_env *env, ph_key state, const ph_keyed *k) {
+  const ph_keyed_record *incarnation = ph__keyed_get(k, (ph_key){"\xc4\x01I", 3});
+  const ph_keyed_record *summary = ph__keyed_get(k, (ph_key){"\xc4\x01W", 3});
+  if (!incarnation && !summary) return ph_bytes_new(env, state.p, state.n);
+  ph_buf b;
+  ph_buf_init(&b, env);
+  ph_w_raw(&b, state.p, state.n);
+  ph_w_map(&b, incarnation && summary ? 2 : 1);
+  if (incarnation) ph__record_write(incarnation, &b);
+  if (summary) ph__record_write(summary, &b);
+  return take_joined(&b);
 }
 
 void ph__keyed_split(const ph_bytes *joined, ph_key *state, ph_key *changes) {

@@ -131,6 +131,8 @@ void ph__write_without_bulk(const ph_keyed *k, ph_buf *out); /* as changes */
 ph_bytes *ph__keyed_join(const ph_env *env, ph_key state, const ph_keyed *k);
 /* The same with the records in PH_SECTION_ROWS too. */
 ph_bytes *ph__keyed_join_rows(const ph_env *env, ph_key state, const ph_keyed *k);
+/* The same with only an actor's incarnation and the summary of its rows, so without timers. */
+ph_bytes *ph__keyed_join_bare(const ph_env *env, ph_key state, const ph_keyed *k);
 void ph__keyed_split(const ph_bytes *joined, ph_key *state, ph_key *changes);
 
 #endif

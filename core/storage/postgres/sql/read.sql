@@ -12,6 +12,7 @@ declare
   never constant bigint := 9223372036854775807;
   page constant bigint := 4 << 20; -- bytes of loads. A record counts as 800 more than its size.
   segment_prefix constant bytea := '\xc41173';
+  bare_extent constant bigint := 2; -- setup.c knows this version of the function by that name
   loaded bigint := 0;
   page_end bigint;
   saved bytea;
@@ -54,6 +55,7 @@ begin
             where hub = h and id = ids[i] and digest = sha256('\xc40157');
         end if;
       end if;
+      continue when ms[i] = bare_extent;
       -- The position of a record is 1 + the first seven bytes of its digest.
       low := substr(int8send(greatest(ns[i] - 1, 0)), 2);
       if ms[i] = 1 then

@@ -39,14 +39,14 @@ function states.migrate(def, name, state, version, cancelled)
   return states.adopt(def, migrated == nil and state or migrated)
 end
 
---- The actor's committed state, as it is saved. Neither creates nor wakes the actor.
+--- The actor's committed state, as it is saved, without its timers. Neither creates nor wakes the actor.
 ---@param def phub.actor.definition
 ---@param name string|integer
 ---@param timeout number
 ---@return string|false|nil packed  false: the actor does not exist
 ---@return phub.error? err  why the state cannot be reached
 function states.fetch(def, name, timeout)
-  local packed, err = hub_states.read_one(registry.HUB, registry.id(def, name), timeout)
+  local packed, err = hub_states.read_one(registry.HUB, registry.id(def, name), timeout, "bare")
   if not err then return packed end
   if err.code ~= "no_child" and err.code ~= "not_found" then return nil, err end
   if not core.once_is_stopping(registry.HUB) then return false end
