@@ -139,7 +139,7 @@ describe("the state of an idle actor", function()
       call "visit"
       local states = {}
       for i = 1, 2 do
-        local version, state = core.state_value(phub.process.receive().packed)
+        local version, state = core.state_value(phub.process.receive()[3].packed)
         states[i] = { version, state.visits }
       end
       return states

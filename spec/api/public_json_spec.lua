@@ -1,7 +1,9 @@
 -- phub.json, compared with another implementation.
 local core = require "phub.core"
+local crypto = require "phub.crypto"
 local dkjson = require "dkjson"
 local folders = require "spec.support.folders"
+local json_texts = require "spec.support.json_texts"
 local os_process = require "spec.support.os_process"
 local seed_random = require "spec.support.seed_random"
 local json = require "phub".json
@@ -44,6 +46,12 @@ describe("phub.json", function()
       local theirs = dkjson.encode(value, { indent = math.random(2) == 1 })
       assert.same(dkjson.decode(theirs), (json.decode(theirs)))
     end
+  end)
+
+  -- Journals compare the texts. spec/upgrade/json_texts.lua shows where they differ.
+  it("writes the texts and errors of 0.7.0 for generated values", function()
+    assert.equal("377e38b6e20c8d16278b18f1b9d0c87d80c5de7ae51c83dd2b4bfae161ada115",
+      crypto.hex(crypto.digest("sha256", table.concat(json_texts(1, 3000), "\n"))))
   end)
 
   it("sorts names, and keeps integers and floats apart", function()
