@@ -61,6 +61,17 @@ describe("future.resume", function()
     assert.same({ true, "timeout" }, { future.resume(expired) })
   end)
 
+  everywhere("continues a coroutine as soon as its future is done", function()
+    local first, second = future.new(), future.new()
+    local co = start(future.resume, function() return first:await(60000) + future.all { second }[1] end)
+    process.undisturbed(function()
+      first:resolve(40)
+      assert.same({ true, waiting }, { future.resume(co) })
+      second:resolve(2)
+      assert.same({ true, 42 }, { future.resume(co) })
+    end)
+  end)
+
   everywhere("takes a waiting coroutine from the event loop, and a plain resume gives it back", function()
     local gate = future.new()
     local function wait() gate:await() end

@@ -433,7 +433,13 @@ static int core_wake(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_ref ref;
   ph_waiter *w = lph_to_ref(L, 1, &ref) ? ph_waiter_find(ctx->sys, ref) : NULL;
-  if (w && w->done == on_done) ph_wake(w, 0, NULL);
+  if (!w || w->done != on_done) return 0;
+  if (((lph_task *)w)->state == LPH_STEPPED_WAITING) { /* its next resume needs no turn before */
+    ph_wait_cancel(w);
+    on_done(w, 0, NULL, NULL);
+  } else {
+    ph_wake(w, 0, NULL);
+  }
   return 0;
 }
 
