@@ -29,7 +29,7 @@ local function setup(migration, handover, replicas)
     while true do
       local message = process.receive()
       if message == "work" then return process.sleep(how.works) end
-      if message[1] == "EXIT" then return end
+      if message[1] == "EXIT" then return process.sleep(how.closes or 0) end
       if message[1] == "set" then state = message[2] end
       if message[1] == "get" then process.send(message[2], state) end
       if message[2] == "handover" then state = message[4].state end
@@ -174,6 +174,18 @@ it("a kill of the hub's process removes only the children that end by themselves
   assert.equal("runs", fate { kind = "server", restart = "temporary", how = { traps = true } })
   assert.equal("runs", fate { kind = "process" })
   for name, spec in pairs(ENDINGS) do assert.equal("has ended", fate(spec, true), name) end
+end)
+
+it("a child that obeys the hub's first signal is restarted, although it leaves a second one unread", function()
+  for _, kind in ipairs { "process", "server" } do
+    local cluster <close> = new_cluster("cold_swap", false)
+    local home, other = start(cluster, { kind = kind, restart = "temporary", how = { traps = true, closes = 1000 } })
+    home:run(function() phub.process.kill(_G.hub.pid, "kill") end)
+    cluster:sleep(100)
+    home:stop()
+    cluster:settle()
+    assert.equal(other.name, other:run(node_of_job), kind)
+  end
 end)
 
 it("a supervisor gets requests throughout a hot_swap", function()

@@ -114,8 +114,7 @@ static void report(ph_child *c) {
 }
 
 static int kill_process(ph_hub *h, ph_child *c) {
-  ph__instance_signalled(c);
-  return ph_signal(h->sys, h->pid, c->proc->pid, ph_reason_get(h->sys, PH_REASON_KILL), true);
+  return ph__instance_signal(c, ph_reason_get(h->sys, PH_REASON_KILL));
 }
 
 static void abandon_start(ph_hub *h, ph_child *c) {
@@ -735,8 +734,7 @@ static int ask_to_end(ph_hub *h, ph_child *c) {
   static const char sleep[] = "\x92\xa8shutdown\xa5sleep"; /* { "shutdown", "sleep" }, packed */
   ph_bytes *reason = c->dozes ? ph_bytes_new(h->env, sleep, sizeof sleep - 1)
                               : ph_bytes_ref(ph_reason_get(h->sys, PH_REASON_SHUTDOWN));
-  ph__instance_signalled(c);
-  int err = reason ? ph_signal(h->sys, h->pid, c->proc->pid, reason, true) : PH_ENOMEM;
+  int err = reason ? ph__instance_signal(c, reason) : PH_ENOMEM;
   ph_bytes_unref(h->env, reason);
   return err;
 }
@@ -856,11 +854,8 @@ static ph_run hub_run(ph_sys *s, ph_proc *p) {
 }
 
 static void tell_all(const ph_list *children, ph_bytes *reason) {
-  PH_EACH(ph_child, c, children, list) {
-    if (!c->proc || !c->proc->tied) continue;
-    ph__instance_signalled(c);
-    ph_parent_ended(c->proc, reason);
-  }
+  PH_EACH(ph_child, c, children, list)
+    if (c->proc) ph__instance_loses_parent(c, reason);
 }
 
 static void hub_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
@@ -868,7 +863,6 @@ static void hub_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
   (void)s;
   if (!h) return;
   h->proc = NULL; /* killed from outside: a new one takes its place in the next turn */
-  h->children.killed_pid = p->pid;
   tell_all(&h->children.all, reason);
   tell_all(&h->moves.holding, reason);
   ph__kick(h);

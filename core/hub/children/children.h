@@ -128,7 +128,6 @@ typedef struct ph_children {
   uint64_t stuck_at;  /* since when starts wait for none of the queue, ns; 0: they do not */
   uint64_t window_at; /* of the supervisor's budget of restarts: it began then, ns, */
   uint32_t restarts;  /* and so many have happened since */
-  ph_pid killed_pid;  /* of the hub's last process that was killed from outside; 0: none */
   /* last.c */
   bool end;                         /* nobody reaches them any more, and they are to end */
   size_t reading;                   /* ph_child.reads */
@@ -184,7 +183,9 @@ void ph__child_timer(ph_child *c, uint64_t ms); /* without memory it fires at on
 
 /* ---- ending.c */
 void ph__instance_runs(ph_child *c);
-void ph__instance_signalled(ph_child *c);   /* before the hub sends it an exit signal */
+/* The two exit signals that a hub sends to an instance. PH_ENOMEM */
+int ph__instance_signal(ph_child *c, ph_bytes *reason) PH_MUST_CHECK;
+void ph__instance_loses_parent(ph_child *c, ph_bytes *reason);
 void ph__instance_handed_over(ph_child *c); /* its state has been captured */
 void ph__instance_ending(void *child, const ph_bytes *reason, bool is_final); /* see ph_ending */
 void ph__instance_commits_end(ph_child *c); /* a final end, whatever its `restart` */

@@ -29,10 +29,35 @@ void ph__instance_runs(ph_child *c) {
   if (c->stage == PH_INSTANCE_NONE) enter(c, PH_INSTANCE_RUNS);
 }
 
-void ph__instance_signalled(ph_child *c) {
-  if (c->proc->killed) return; /* its exit has another cause */
-  if (c->stage == PH_INSTANCE_RUNS) enter(c, PH_INSTANCE_SIGNALLED);
+/* Only the hub's first signal counts. An instance that obeys it may leave later ones unread, and a
+ * hook's handler sends signals under the hub's pid too. So that message is marked. */
+static const ph_ref FIRST_SIGNAL = 1;
+
+/* Returns the end of the mailbox if the signal will be the first, and otherwise NULL. */
+static ph_msg **begin_signal(ph_child *c) {
+  if (c->proc->killed) return NULL; /* its exit has another cause */
   if (c->stage == PH_INSTANCE_TERMINATES) enter(c, PH_INSTANCE_HURRIED);
+  if (c->stage != PH_INSTANCE_RUNS) return NULL;
+  enter(c, PH_INSTANCE_SIGNALLED);
+  return c->proc->mailbox.tail;
+}
+
+static void mark_signal(ph_msg **at) {
+  if (at && *at && (*at)->cls == PH_C_EXIT) (*at)->ref = FIRST_SIGNAL;
+}
+
+int ph__instance_signal(ph_child *c, ph_bytes *reason) {
+  ph_msg **at = begin_signal(c);
+  int err = ph_signal(c->hub->sys, c->hub->pid, c->proc->pid, reason, true);
+  mark_signal(at);
+  return err;
+}
+
+void ph__instance_loses_parent(ph_child *c, ph_bytes *reason) {
+  if (!c->proc->tied) return;
+  ph_msg **at = begin_signal(c);
+  ph_parent_ended(c->proc, reason);
+  mark_signal(at);
 }
 
 void ph__instance_handed_over(ph_child *c) {
@@ -44,11 +69,8 @@ void ph__instance_commits_end(ph_child *c) {
 }
 
 static bool has_unread_signal(const ph_child *c) {
-  const ph_hub *h = c->hub;
-  for (const ph_msg *m = c->proc->mailbox.head; m; m = m->next) {
-    bool is_from_hub = m->from == h->pid || m->from == h->children.killed_pid;
-    if (m->cls == PH_C_EXIT && is_from_hub) return true;
-  }
+  for (const ph_msg *m = c->proc->mailbox.head; m; m = m->next)
+    if (m->cls == PH_C_EXIT && m->ref == FIRST_SIGNAL) return true;
   return false;
 }
 
