@@ -205,6 +205,8 @@
     "a child starts without its state") \
   X(NAME_IMPORTERS, "a node hears of a death, but not of the successor's imports", \
     "a child starts without its state") \
+  X(TABLE_NAMES, "a table is copied without the names of its peers", "a child waits for ever") \
+  X(UNNAMED, "a peer whose name is unknown cannot be forgotten", "a child waits for ever") \
   X(LATER_IMPORT, "after a loss, an old copy wins against a later import", \
     "a child continues from an old state") \
   X(CLAIM_AGAIN, "a claim goes on after its node has dropped a damaged copy", \

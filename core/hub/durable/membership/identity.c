@@ -91,20 +91,22 @@ bool ph__lists_all_importers(const ph_hub *h) {
   return false;
 }
 
-static bool is_listed(const ph_hub *h, const ph_peer *p, bool stored, bool lists_importers) {
+static bool is_listed(const ph_hub *h, const ph_peer *p, ph_listing listing, bool lists_importers) {
   if (p == h->durable.peers.self) return false;
   if (lists_importers && p->status.flags & PH_HAS_IMPORTS && !ph__is_dead(p)) return true;
-  return stored || ((ph__is_dead(p) || !p->member) && (p->named || p->life == PH_PEER_FORGOTTEN));
+  if (listing == PH_LIST_ALL) return true;
+  if (listing == PH_LIST_NAMED && (p->voter || ph__claims_naming(h, p->status.id) > 0)) return true;
+  return (ph__is_dead(p) || !p->member) && (p->named || p->life == PH_PEER_FORGOTTEN);
 }
 
-void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
+void ph__w_peers(const ph_hub *h, ph_buf *b, ph_listing listing) {
   bool lists_importers = ph__lists_all_importers(h);
   uint32_t count = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    count += is_listed(h, p, stored, lists_importers);
+    count += is_listed(h, p, listing, lists_importers);
   ph_w_array(b, 3 * count);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    if (!is_listed(h, p, stored, lists_importers)) continue;
+    if (!is_listed(h, p, listing, lists_importers)) continue;
     ph_w_uint(b, p->status.id);
     ph_w_cstr(b, p->name);
     uint64_t flags = (ph__is_dead(p) ? LISTED_DEAD : 0) |

@@ -19,11 +19,18 @@ static inline uint32_t ph__zone_in(uint64_t flags) {
 ph_status ph__own_status(ph_hub *h, const ph_member *to);
 int ph__r_status(ph_hub *h, ph_reader *r, ph_status *out) PH_MUST_CHECK; /* the absent follow */
 void ph__status_announce(ph_hub *h);                                     /* if it has changed */
+void ph__status_with_names(ph_hub *h, ph_member *to);                    /* see PH_LIST_NAMED */
 
 /* ---- identity.c */
+typedef enum ph_listing {
+  PH_LIST_ABSENT, /* the absent or dead peers that still matter */
+  PH_LIST_NAMED,  /* also the present ones that the roster or a claim names */
+  PH_LIST_ALL
+} ph_listing;
+
 void ph__peers_sweep(ph_hub *h);               /* forgets absent peers that nothing names */
 bool ph__lists_all_importers(const ph_hub *h); /* in a status; otherwise only absent ones */
-void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored);
+void ph__w_peers(const ph_hub *h, ph_buf *b, ph_listing listing);
 int ph__r_peers(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
 /* Once all is read. Does nothing unless the storage is salvaged or incomplete. PH_ENOMEM */
 int ph__damage_recover(ph_hub *h) PH_MUST_CHECK;

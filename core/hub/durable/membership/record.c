@@ -26,7 +26,7 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   ph_w_uint(b, d->roster.refounded);
   ph__w_ids(b, &d->roster.members);
   ph__w_vote(h, b);
-  ph__w_peers(h, b, true);
+  ph__w_peers(h, b, PH_LIST_ALL);
   ph_w_uint(b, h->members.required_release);
   ph__uptime_write(h, b);
   ph__w_horizons(h, b, true);

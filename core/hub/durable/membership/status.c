@@ -36,16 +36,20 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
   return s;
 }
 
-void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b) {
+static void write_status(ph_hub *h, ph_member *to, ph_buf *b, ph_listing listing) {
   ph_status s = ph__own_status(h, to);
   uint64_t flags = ph__with_zone(s.flags, s.zone);
   const uint64_t fields[STATUS_FIELDS - 1] = {s.id,     s.cluster, s.founded, s.previous,
                                               s.roster, s.counter, s.digest,  flags};
   ph_w_array(b, STATUS_FIELDS + 1);
   for (size_t i = 0; i < STATUS_FIELDS - 1; i++) ph_w_uint(b, fields[i]);
-  ph__w_peers(h, b, false);
+  ph__w_peers(h, b, listing);
   ph__w_horizons(h, b, false);
   to->status_serial = h->durable.identity.status_serial;
+}
+
+void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b) {
+  write_status(h, to, b, PH_LIST_ABSENT);
 }
 
 int ph__r_status(ph_hub *h, ph_reader *r, ph_status *s) {
@@ -70,13 +74,17 @@ static int take_horizons(ph_hub *h, ph_reader status) {
   return ph__r_horizons(h, &status);
 }
 
-static void send_status(ph_hub *h, ph_member *to) {
+static void send_status(ph_hub *h, ph_member *to, ph_listing listing) {
   ph_buf b;
   if (ph__observes(h)) return;
   ph__head(h, &b, PH_H_STATUS, 1 + (ph__has_had_losses(h) ? PH_LOSSES_FIELDS : 0));
-  ph__w_status(h, to, &b);
+  write_status(h, to, &b, listing);
   if (ph__has_had_losses(h)) ph__w_losses(h, &b);
   if (ph__send(h, to, &b)) ph__oom(h);
+}
+
+void ph__status_with_names(ph_hub *h, ph_member *to) {
+  if (!PH_BROKEN(TABLE_NAMES)) send_status(h, to, PH_LIST_NAMED);
 }
 
 void ph__status_announce(ph_hub *h) {
@@ -89,7 +97,7 @@ void ph__status_announce(ph_hub *h) {
     ph__greet_outsiders(h);
   h->durable.identity.status_serial++;
   PH_EACH(ph_member, m, &h->members.all, all)
-    if (ph__hears(m)) send_status(h, m);
+    if (ph__hears(m)) send_status(h, m, PH_LIST_ABSENT);
 }
 
 static void detach(ph_hub *h, ph_member *m) {
@@ -172,7 +180,7 @@ int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
   if (!err) err = ph__r_peers(h, r);
   if (!err) err = take_horizons(h, whole);
   bool is_outdated = m->status_serial != h->durable.identity.status_serial;
-  if (!err && (is_outdated || ph__has_had_losses(h))) send_status(h, m);
+  if (!err && (is_outdated || ph__has_had_losses(h))) send_status(h, m, PH_LIST_ABSENT);
   return err;
 }
 

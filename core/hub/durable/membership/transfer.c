@@ -6,7 +6,10 @@
  *
  * PULL: token, roster, first bucket, bin(digests from there on). The answer is rows PH_R_TABLE, and
  * PULLED: token, next bucket or 0 if refused, bin(bitmap of the buckets sent), refounded, members,
- * hasty. The source keeps no state. */
+ * hasty. The source keeps no state.
+ *
+ * A status with the names of the peers precedes the first rows. The receiver may never meet some of
+ * them, and can learn of a death, or of an order to forget, only for a peer that it knows. */
 #include "hub/durable/membership/private.h"
 #include "hub/internal.h"
 
@@ -46,6 +49,7 @@ int ph__on_pull(ph_hub *h, ph_member *m, ph_reader *r) {
       n != (PH_BUCKETS - bucket) * DIGEST)
     return PH_EMALFORMED;
   bool serves = to && roster == d->roster.number && !ph__is_behind(h);
+  if (serves && bucket == 0) ph__status_with_names(h, m);
   for (size_t rows = 0; serves && bucket < PH_BUCKETS && rows < SLICE_ROWS; digests += DIGEST) {
     if (digest_at(digests) != d->registers.digest[bucket]) {
       sent[bucket / 8] |= (uint8_t)(1u << bucket % 8);

@@ -134,7 +134,7 @@ static bool awaits_node(choice *x, uint64_t id) {
   bool is_worth_waiting =
       !handle->removes && (ph__id_has_storage(id) || (handle->dormant && !x->base));
   if (!x->strict && !(p && p->member) && !is_worth_waiting) return false;
-  await(x, p);
+  await(x, ph__peer_ensure(x->h, id));
   return true;
 }
 

@@ -1,5 +1,8 @@
 #include "hub/durable/peers/changes.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "hub/internal.h"
 
 /* ---- A peer's life */
@@ -51,6 +54,25 @@ void ph__peer_bury(ph_hub *h, ph_peer *p, ph_peer_life life) {
 void ph__peer_swept(ph_peer *p, bool is_named, uint64_t now) {
   p->named = is_named;
   if (is_named) p->named_at = now;
+}
+
+ph_peer *ph__peer_ensure(ph_hub *h, uint64_t id) {
+  ph_peer *p = ph__peer(h, id);
+  if (p || PH_BROKEN(UNNAMED)) return p;
+  char name[32];
+  int n = snprintf(name, sizeof name, "unknown@%016llx", (unsigned long long)id);
+  p = ph__peer_get(h, id, name, (size_t)n);
+  if (!p) ph__oom(h);
+  return p;
+}
+
+static void add_unknown_voters(ph_hub *h) {
+  const ph_buf *members = &h->durable.roster.members;
+  for (size_t at = 0; at < ph_buf_size(members); at += sizeof(uint64_t)) {
+    uint64_t id;
+    memcpy(&id, ph_buf_at(members) + at, sizeof id);
+    (void)ph__peer_ensure(h, id);
+  }
 }
 
 static void mark_voters(ph_hub *h) {
@@ -159,6 +181,7 @@ void ph__roster_replace(ph_hub *h, uint64_t number, uint64_t refounded, ph_buf *
   roster->refounded = refounded;
   ph_buf_swap(&roster->members, members);
   roster->promised = (ph_ballot){0};
+  add_unknown_voters(h);
   mark_voters(h);
 }
 

@@ -54,6 +54,92 @@ static void a_dead_majority_is_reported_and_restarts_every_instance(void **state
   sc_free(s);
 }
 
+static bool has_roster(hs *w, void *arg) {
+  (void)arg;
+  return w->n[3].hub->durable.roster.number > 0;
+}
+
+static bool drop_status(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+  ph_reader r;
+  uint32_t fields;
+  uint64_t type;
+  (void)ctx, (void)peer;
+  ph_reader_init(&r, p, len);
+  return n->host == 3 && !ph_r_array(&r, &fields) && !ph_r_uint(&r, &type) && type == PH_H_STATUS;
+}
+
+/* Node 3 gets the table from node 2, and never meets the counter's pair, the nodes 0 and 1.
+ * Release 0.7.0 sends no names with a table. */
+static sc *with_unmet_pair(const char *strategy, sc_storage storage, bool gets_names) {
+  sc *s = sc_apart(4, strategy, storage);
+  sc_crash(s, "3");
+  sc_heal(s);
+  sc_await_view(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  hs_ms(s->w, 2000);
+  sc_blackhole(s, "01|3");
+  sc_restart(s, "3");
+  if (!gets_names) s->w->hooks.frame = drop_status;
+  assert_true(hs_until(s->w, has_roster, NULL, SC_PATIENCE_MS));
+  s->w->hooks.frame = NULL;
+  sc_crash(s, "2");
+  return s;
+}
+
+static void a_pair_that_was_never_met_is_awaited_by_name(void **state) {
+  (void)state;
+  sc *s = with_unmet_pair(SC_ANY_SIDE, SC_MEMORY, true);
+  sc_restart(s, "2");
+  sc_partition(s, "01|23");
+  assert_int_equal(sc_read(s, 3, SC_SILENCE_MS), SC_NO_ANSWER);
+  assert_true(sc_awaits(s, 3, 0) || sc_awaits(s, 2, 0));
+  sc_heal(s);
+  assert_int_equal(sc_read(s, 3, SC_PATIENCE_MS), 2);
+  assert_int_equal(s->replicas_lost + s->majority_lost, 0);
+  sc_free(s);
+}
+
+static void a_pair_that_was_never_met_dies_when_its_names_return(void **state) {
+  (void)state;
+  sc *s = with_unmet_pair(SC_ANY_SIDE, SC_MEMORY, true);
+  sc_crash(s, "01");
+  sc_heal(s);
+  sc_restart(s, "012");
+  assert_int_equal(sc_read(s, 3, SC_PATIENCE_MS), 0);
+  assert_true(s->majority_lost > 0 && s->replicas_lost > 0);
+  sc_free(s);
+}
+
+static void forget_unnamed_pair(const char *strategy, sc_storage storage) {
+  sc *s = with_unmet_pair(strategy, storage, false);
+  sc_crash(s, "01");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_forget(s, 3, "012");
+  assert_int_equal(sc_read(s, 3, SC_SILENCE_MS), SC_NO_ANSWER);
+  for (int i = 0; i < 2; i++) {
+    const char *name = ph_hub_awaited(s->w->n[3].hub, NULL);
+    assert_true(name && strncmp(name, "unknown@", 8) == 0);
+    assert_int_equal(ph_node_forget(&s->w->n[3].node, name, strlen(name)), 0);
+    hs_ms(s->w, 1000);
+    if (!ph_hub_awaited(s->w->n[3].hub, NULL)) break;
+  }
+  assert_int_equal(sc_read(s, 3, 4 * SC_PATIENCE_MS), 0);
+  assert_int_equal(s->replicas_lost, 1);
+  sc_free(s);
+}
+
+static void voters_whose_names_are_unknown_can_be_forgotten(void **state) {
+  (void)state;
+  forget_unnamed_pair(SC_ANY_SIDE, SC_ALWAYS);
+}
+
+static void a_pair_whose_names_are_unknown_can_be_forgotten_without_a_roster(void **state) {
+  (void)state;
+  forget_unnamed_pair(SC_NO_QUORUM, SC_ALWAYS);
+}
+
 /* The old owner has the best copy that is left, but its write precedes the lost one. */
 static void an_owner_is_fenced_by_a_later_pair_that_is_lost(void **state) {
   (void)state;
@@ -153,6 +239,10 @@ int main(void) {
       cmocka_unit_test(a_forgotten_pair_is_reported_by_hook_log_and_metric),
       cmocka_unit_test(a_node_that_was_down_learns_who_was_forgotten),
       cmocka_unit_test(a_dead_majority_is_reported_and_restarts_every_instance),
+      cmocka_unit_test(a_pair_that_was_never_met_is_awaited_by_name),
+      cmocka_unit_test(a_pair_that_was_never_met_dies_when_its_names_return),
+      cmocka_unit_test(voters_whose_names_are_unknown_can_be_forgotten),
+      cmocka_unit_test(a_pair_whose_names_are_unknown_can_be_forgotten_without_a_roster),
       cmocka_unit_test(an_owner_is_fenced_by_a_later_pair_that_is_lost),
       cmocka_unit_test(lazy_disks_are_awaited_together_and_their_loss_is_reported),
       cmocka_unit_test(a_lazy_node_that_has_not_crashed_is_enough),
