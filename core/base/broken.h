@@ -234,6 +234,10 @@
   X(OWN_END, "an exit during a move counts as obeying the hub", \
     "a child that has ended for good runs again") \
   X(OBEYS, "an exit after the hub's signal counts as the child's own", "a started child is gone") \
+  X(FIRST_SIGNAL, "an instance that leaves a later signal unread has ended by itself", \
+    "a started child is gone") \
+  X(RETIRED, "a node takes the starts of its former incarnation for its own", \
+    "the registries differ") \
   X(TERMINATES, "the hub's signal undoes an end that has begun", \
     "a child that has ended for good runs again") \
   X(HANDED_OVER, "an instance speaks for its child after it has handed over its state", \

@@ -1,6 +1,7 @@
 /* Entries of nodes: what the number in a pid stands for, and what happens to a node. */
 #include <string.h>
 
+#include "base/broken.h"
 #include "proc/proc_int.h"
 
 /* MAX_HEARD: entries for nodes that peers only talk about. The rest of the table is kept for nodes
@@ -143,7 +144,7 @@ ph_nodeent *ph_sys_node(ph_sys *s, const char *name, size_t n, uint64_t incarnat
 
 ph_nodeent *ph_sys_requester(ph_sys *s, const char *name, size_t n, uint64_t incarnation) {
   const ph_nodeent *e = ent_exact(s, name, n, incarnation);
-  return e ? s->nodes[e->index] : ph_sys_node(s, name, n, incarnation);
+  return e && !PH_BROKEN(RETIRED) ? s->nodes[e->index] : ph_sys_node(s, name, n, incarnation);
 }
 
 int ph__nodes_init(ph_sys *s) {

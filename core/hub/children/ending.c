@@ -37,6 +37,7 @@ static const ph_ref FIRST_SIGNAL = 1;
 static ph_msg **begin_signal(ph_child *c) {
   if (c->proc->killed) return NULL; /* its exit has another cause */
   if (c->stage == PH_INSTANCE_TERMINATES) enter(c, PH_INSTANCE_HURRIED);
+  if (c->stage == PH_INSTANCE_SIGNALLED && PH_BROKEN(FIRST_SIGNAL)) return c->proc->mailbox.tail;
   if (c->stage != PH_INSTANCE_RUNS) return NULL;
   enter(c, PH_INSTANCE_SIGNALLED);
   return c->proc->mailbox.tail;

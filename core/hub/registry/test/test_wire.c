@@ -89,10 +89,26 @@ static void fields_that_are_not_known_are_passed_over(void **state) {
   read_rows((uint32_t[ROWS]){2, 0, 0, 0, 4}, 0);
 }
 
+/* Its peers take the former incarnation for another node, so their numbers would differ. */
+static void a_retired_incarnation_is_another_requester(void **state) {
+  (void)state;
+  hs *s = hs_new(1);
+  hs_node *n = &s->n[hs_add_bare(s)];
+  ph_sys *sys = &n->node.sys;
+  size_t len = strlen(n->name);
+  ph_sys_retire(sys);
+  assert_int_equal(ph_node_name(&n->node, n->name, len, n->incarnation + 1), 0);
+  assert_int_equal(ph_sys_node(sys, n->name, len, n->incarnation)->index, PH_SELF);
+  assert_int_not_equal(ph_sys_requester(sys, n->name, len, n->incarnation)->index, PH_SELF);
+  assert_int_equal(ph_sys_requester(sys, n->name, len, n->incarnation + 1)->index, PH_SELF);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(rows_have_fields_that_were_added_later),
       cmocka_unit_test(fields_that_are_not_known_are_passed_over),
+      cmocka_unit_test(a_retired_incarnation_is_another_requester),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

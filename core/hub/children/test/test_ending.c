@@ -1,0 +1,33 @@
+/* Exits that must not end a child for good. spec/core/sim/endings.c has those during moves. */
+#include "hub/test/hubsim.h"
+
+static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **state) {
+  (void)state;
+  hs *s = hs_world(1, 2);
+  hs_op op;
+  assert_int_equal(hs_start(s, 0, &op, 0, 1, "deaf", "temporary"), 0);
+  hs_op_wait(s, &op, 5000);
+  hs_op_end(&op);
+  int home = s->live[0][0] ? 0 : 1;
+  ph_hub *h = s->n[home].hub;
+  hs_kid *k = PH_FIRST(hs_kid, &s->n[home].kids, list);
+  k->proc->tied = 1;
+  ph_exit(h->proc, ph_reason_get(h->sys, PH_REASON_KILLED));
+  hs_ms(s, 100);
+  assert_null(k->proc->mailbox.head);
+  k->kind = 'h';
+  hs_leave(s, home);
+  hs_ms(s, 100);
+  assert_int_equal(k->proc->mailbox.head->cls, PH_C_EXIT);
+  ph_exit(k->proc, ph_reason_get(h->sys, PH_REASON_NORMAL));
+  hs_ms(s, 10000);
+  assert_int_equal(s->live[1 - home][0], 1);
+  hs_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(an_instance_obeys_although_it_leaves_a_second_signal_unread),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
