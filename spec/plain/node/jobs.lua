@@ -54,7 +54,6 @@ local function trace_end(id, pid)
   process.monitor(pid)
   local reason = process.receive()[4]
   report.trace("%s of %s exits: %s", pid, id, report.show(reason))
-  if reason == "killed" or phub.is_partitioned(id:match "^%a+") then report.note("killed", id) end
 end
 
 function jobs.start(job)
