@@ -75,10 +75,10 @@ end
 -- If the state ends, returns the function for after the save.
 local function put_effects(self, run)
   for _, reply in ipairs(run.replies) do reply_to(self, reply.from, reply.outcome) end
+  if run.cast_targets then backpressure.note_casts(self, run) end
   for _, cast in ipairs(run.casts) do
     if not cast.is_sent then outbox.add_cast(self, cast.message) end
   end
-  if run.cast_targets then backpressure.note_casts(self, run) end
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
   if run.records then records.put(self, run.records) end

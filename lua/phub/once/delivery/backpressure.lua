@@ -137,7 +137,7 @@ local function pause_sources(self, queue, sources)
   for _, source in ipairs(sources) do pause.sources[source] = true end
 end
 
---- For a run whose casts have entered the outbox. Does not wait.
+--- For a run whose casts are about to enter the outbox. One burst pauses nothing. Does not wait.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 function backpressure.note_casts(self, run)
