@@ -115,6 +115,14 @@ local FAULTS = {
     c:sleep(LIFETIME // 2)
     node:start()
   end, spares = 1 },
+  ["the unreadable row of a sleeper, which a call meets late"] = { only = "PostgreSQL", function(c)
+    c.database:set_row("sleeper:1", "unreadable")
+    c:sleep(LIFETIME - 20000)
+    c[1]:run(function() actor "sleeper"(1, { timeout = 3000 }):check(0) end)
+    c:sleep(20000)
+    c.database:set_row("sleeper:1", "healthy")
+    c:sleep(LIFETIME // 2)
+  end, spares = WALLETS },
   ["a deploy that cannot start their actors"] = { function(c)
     c:deploy(write(with_migration "error"))
     c:sleep(2 * LIFETIME)

@@ -39,12 +39,22 @@ uint64_t ph_hub_declare_type(ph_hub *h, ph_key name, uint64_t version) {
   return known && known->version == version ? known->since : INT64_MAX;
 }
 
+void ph__types_note_unreadable(ph_hub *h, ph_key id) {
+  const char *colon = memchr(id.p, ':', id.n);
+  if (!colon) return;
+  size_t name_len = (size_t)(colon - (const char *)id.p);
+  ph_declared *own = find(&h->uptime.own_types, ph_hash(id.p, name_len, 0));
+  if (own) own->has_unreadable_row = true;
+}
+
 /* While members differ in a version, one of them moves `since` in each probe. */
 void ph__types_confirm(ph_hub *h) {
   ph_uptime *u = &h->uptime;
   for (uint32_t i = 0; i < u->own_types.count; i++) {
     ph_declared own = u->own_types.all[i], *known = find(&u->types, own.name);
-    own.since = known && known->version == own.version ? known->since : u->count.ms;
+    bool was_startable = known && known->version == own.version && !own.has_unreadable_row;
+    own.since = was_startable ? known->since : u->count.ms;
+    u->own_types.all[i].has_unreadable_row = false;
     own.is_confirmed = true;
     if (known)
       *known = own;
@@ -76,7 +86,7 @@ void ph__types_write(const ph_hub *h, ph_buf *out) {
 
 int ph__types_merge(ph_hub *h, ph_reader *r, uint32_t count) {
   for (; count > 0; count--) {
-    ph_declared other;
+    ph_declared other = {0};
     if (ph_r_uint(r, &other.name) || ph_r_uint(r, &other.version)) return PH_EMALFORMED;
     if (ph_r_uint(r, &other.since) || ph_r_bool(r, &other.is_confirmed)) return PH_EMALFORMED;
     if (other.since > h->uptime.count.ms) return PH_EMALFORMED;

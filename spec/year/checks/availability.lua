@@ -60,15 +60,6 @@ local function is_served(event, wallet, since, is_demanded)
   end
 end
 
-local function is_registered(id) return require "phub.core".child_lookup("actors", id) ~= nil end
-
--- By the manual, a key ages during a fault of one sleeper that no start meets (doc/api/idempotency.md).
-local function may_have_aged(event, wallet)
-  local id, node = "wallet:" .. wallet, event.faults:unaffected()[1]
-  if not (event.faults:has "hides_sleepers" and event.faults:has_failing_row(id)) then return false end
-  return not (node and event:request(node, is_registered, id))
-end
-
 -- The last wallet is a new one, which needs no copy.
 local function probe_wallets(event, has_copy)
   local faults, down = event.faults, {}
@@ -79,8 +70,7 @@ local function probe_wallets(event, has_copy)
     local has_state = is_new or has_copy[wallet] or event.settings.storage == "postgresql"
     local is_demanded = has_state and faults:has_storage() and not faults:has_failing_row("wallet:" .. wallet)
     local name = is_new and "new" .. #event.site.replies or wallet
-    local is_down = not is_served(event, name, since, is_demanded)
-    if is_down and not may_have_aged(event, name) then table.insert(down, name) end
+    if not is_served(event, name, since, is_demanded) then table.insert(down, name) end
   end)
   if faults.changed_at > since or faults:has "is_erratic" or not down[1] then return end
   for _, wallet in ipairs(down) do event.life.downtime[wallet] = (event.life.downtime[wallet] or 0) + ms end

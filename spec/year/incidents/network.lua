@@ -34,13 +34,13 @@ local DATABASE_FAULTS = {
   unreachable = function(cluster, is_on) cluster.world:database_link(1, not is_on) end,
 }
 
-local function database_fault(kind, condition)
+local function database_fault(kind)
   if kind == "unreachable" then return { subject = "database", nodes = { 1 } } end
   if kind == "erratic" then return { subject = "database", is_total = true, is_erratic = true } end
   if kind ~= "rows" then return { subject = "database", is_total = true, is_outage = true } end
   local rows = {}
   for _, id in ipairs(FAILING_ROWS) do rows[id] = true end
-  return { subject = "database", rows = rows, hides_sleepers = condition == "unreadable" }
+  return { subject = "database", rows = rows }
 end
 
 ---@type year.entry[]
@@ -96,7 +96,7 @@ return {
       return { kind = kind, condition = condition, ms = thresholds.fault(random, settings) }
     end,
     run = function(event, given)
-      inflict(event, database_fault(given.kind, given.condition), 1, given.ms, function(is_on)
+      inflict(event, database_fault(given.kind), 1, given.ms, function(is_on)
         DATABASE_FAULTS[given.kind](event.site.cluster, is_on, given.condition)
       end)
     end,

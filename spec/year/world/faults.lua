@@ -5,7 +5,6 @@
 ---@field nodes? integer[]  that cannot serve
 ---@field sides? table<integer, integer>  by node. Different sides have no link, and a node without one reaches both
 ---@field rows? table<string, true>  the children whose rows fail
----@field hides_sleepers? boolean  those rows cannot be read, so a child that sleeps in one cannot even be started
 ---@field latency? integer  the most ms that a message takes
 ---@field sync_ms? integer  what a sync takes
 ---@field is_total? boolean  the database is unusable, so no call has to succeed
