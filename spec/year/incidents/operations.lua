@@ -63,6 +63,16 @@ local function restore_offline(event, given, backup)
   restarts.bring_back(event, node)
 end
 
+-- A node that has missed the founding is no voter yet. The manual has the operator ask that node, since the others may
+-- be ready without it.
+local function await_admission(event, nodes)
+  for _, node in ipairs(nodes) do
+    event:poll(("the admission of node %d"):format(node), function()
+      return command(event.site, node, "ready", "--wait", "5").code == 0
+    end)
+  end
+end
+
 local function restore_cluster(event, given)
   local life, backup = event.life, find_backup(event)
   life:cancel_events(event)
@@ -78,6 +88,7 @@ local function restore_cluster(event, given)
   life.has_alarm = false
   event.faults:trust_disks()
   audit.await_ready(event)
+  if given.is_offline then await_admission(event, given.nodes) end
 end
 
 -- The service goes on judging earlier events: no timer may fire again, or after its cancel.
