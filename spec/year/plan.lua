@@ -34,6 +34,7 @@ local LONGEST_COLLISION_MS = 5 * MINUTE
 ---@field aimed_at integer[]  the numbers of those events
 ---@field has_migrations? boolean
 ---@field has_bug? boolean  in the first release
+---@field outbox_casts? integer  fill a queue
 ---@field has_sql? boolean
 ---@field edits? string[]  the edited tasks that events use, such as "marked7"
 

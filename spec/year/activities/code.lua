@@ -1,10 +1,12 @@
 -- Work whose code differs between the releases that are deployed while it runs.
 local actor = require "phub.actor"
 local http = require "phub.http"
+local core = require "phub.core"
 local process = require "phub.process"
 local work = require "spec.year.activities.work"
 
 local INTERVALS = { 2000, 10000, 50000 }
+local SEATS, SEAT_MS = 3, 8000 -- longer than a move waits
 
 -- The ways in which a task may end with a call to its owner.
 local ENDINGS = {
@@ -50,6 +52,65 @@ return {
       local id = work.begin(event, "order", given)
       work.await_final_code(event, given.ms)
       work.await_end(event, id, 0, given.ms)
+    end,
+  },
+  {
+    name = "calls at once or in turn",
+    passes = 3,
+    followed_by = "deploys",
+    has_only_actors = true,
+    configure = function(settings, random) settings.has_bug = settings.has_bug or random:one_in(2) end,
+    declare = function(app)
+      local Seat = actor("seat", { state = { taken = 0 }, sleep_after = app.settings.sleep_after })
+      local Trip = actor("trip", { sleep_after = app.settings.sleep_after })
+      local started_at = core.now()
+      function Seat:take(kind, ms, warm_up_ms) -- while it warms up, the callers' new code meets the bug too
+        app.pass(actor.name())
+        process.sleep(ms)
+        local has_bug = app.code.has_bug or core.now() < started_at + warm_up_ms
+        assert(not (kind == "buggy" and has_bug), "a bug")
+        self.taken = self.taken + 1
+        return self.taken
+      end
+      local function take_seats(id, given, form)
+        local calls, results = {}, {}
+        for i = 1, SEATS do
+          calls[i] = { Seat(id .. "." .. i), "take", given.kinds[i], given.waits[i], given.warm_up_ms }
+        end
+        if (app.code.variant + form) % 2 == 0 then
+          local all, errors = actor.all(calls)
+          assert(not errors, "a seat has failed")
+          return all
+        end
+        for i, call in ipairs(calls) do results[i] = assert(call[1]:take(table.unpack(call, 3))) end
+        return results
+      end
+      function Trip.book(_, id, given, form)
+        local account = app.Account(given.account, { cast = true })
+        local taken = table.concat(take_seats(id, given, form))
+        if taken ~= ("1"):rep(SEATS) then account:note(("%s impossible: seats taken %s times"):format(id, taken)) end
+        account:finish(id)
+      end
+      function app.Account:travel(id, given, form)
+        Trip(id, { cast = true }):book(id, given, form)
+        return self:note(id .. " begun")
+      end
+    end,
+    draw = function(random, settings)
+      local waits, kinds = {}, {}
+      for i = 1, SEATS do
+        waits[i] = random:pick { 0, 0, 200, SEAT_MS }
+        kinds[i] = random:pick { "sound", "buggy" }
+      end
+      return { account = random:between(1, settings.accounts), warm_up_ms = random:between(0, 1) * SEAT_MS,
+        waits = waits, kinds = kinds }
+    end,
+    run = function(event, given)
+      event:in_parallel(2, function(form, id) -- so a deploy changes the calls in both directions
+        local has_begun = event.life.ledger:call(event, given.account, "travel", id, given, form)
+        work.await_final_code(event, SEATS * SEAT_MS)
+        work.await_end(event, has_begun and id, 0, SEATS * SEAT_MS)
+      end)
     end,
   },
   {

@@ -23,6 +23,38 @@ breakages.all = {
     failure = "ended> twice",
   },
   {
+    name = "limit_fails_accepted_work", -- a full outbox refuses the casts of every method
+    file = "phub/once/delivery/backpressure.lua",
+    right = " or not is_from_outside(run.message) then",
+    wrong = " then",
+    entry = "full outboxes",
+    failure = "%(full outboxes%) has not happened",
+  },
+  {
+    name = "key_stores_full_outbox", -- a repetition gets the refusal again
+    file = "phub/once/failure.lua",
+    right = " and err == run.outbox_refusal then",
+    wrong = " and false then",
+    entry = "full outboxes",
+    failure = "pump:%S+ add",
+  },
+  {
+    name = "pause_closes_cycle", -- the queues of a ring wait for each other
+    file = "phub/once/delivery/backpressure.lua",
+    right = "deadlock.is_queue_in_cycle(self, pause.queue)",
+    wrong = "false",
+    entry = "full outboxes",
+    failure = "%(full outboxes%) has not happened",
+  },
+  {
+    name = "calls_in_turn_keep_failure", -- code that stops at a failed call of a group does not repeat it
+    file = "phub/once/replay/retries.lua",
+    right = "failure_within_group(list, number, run) end",
+    wrong = "nil end",
+    entry = "calls at once or in turn",
+    failure = "%(calls at once or in turn%) has not happened",
+  },
+  {
     name = "reader_lists_uncommitted_rows", -- a method changes the index of the saved rows
     file = "phub/rows/transaction.lua",
     right = "c.index:clone()",
