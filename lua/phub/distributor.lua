@@ -1,5 +1,6 @@
 -- The service under the functions of `phub` that start and stop children.
 local backoff = require "phub.internal.backoff"
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 local process = require "phub.process"
 local schema = require "phub.internal.schema"
@@ -88,7 +89,7 @@ local function check_strategy(strategy)
   if strategy == nil then return end
   local definition = builtin.definition(strategy)
   if definition and definition.kind == "synchronization" then return end
-  if not definition and type(strategy) == "table" and type(strategy.propagate) == "function" then return end
+  if not definition and type(strategy) == "table" and callable.is(strategy.propagate) then return end
   return core.refuse("invalid_option", "sync_strategy", "a synchronization strategy expected")
 end
 

@@ -5,6 +5,7 @@
 require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
+local advice = require "phub.internal.advice"
 local closing = require "phub.internal.closing"
 local leaving = require "phub.internal.leaving"
 local schema = require "phub.internal.schema"
@@ -77,7 +78,10 @@ for name, fn in pairs(require "phub.hub.functions".functions) do rawset(phub, na
 function phub.start_link(given)
   if type(given) ~= "table" then schema.argerror(1, "start_link", "table", given) end
   local checked, specs = config.check(given)
-  if not checked then return nil, specs end
+  if not checked then
+    advice.failed(specs --[[@as phub.error]])
+    return nil, specs
+  end
   local function start()
     leaving.await_hub_start()
     return core.hub_start(checked, specs, given.child_metadata)
@@ -88,6 +92,8 @@ function phub.start_link(given)
     return storage.recover(checked, given.partition_tolerance_strategy, err, start)
   end)
 end
+
+advice.add_statement(phub.start_link, "start_link")
 
 --- A child spec that makes a hub the child of a `phub.supervisor`.
 ---@param given phub.config  `phub.start_link` says what is wrong with it

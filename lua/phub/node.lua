@@ -32,7 +32,7 @@ local SHORTEST_PLAUSIBLE_MS = 100
 
 ---@param options phub.node.options
 local function warn_of_seconds(options)
-  for _, name in ipairs { "heartbeat_timeout", "handshake_timeout" } do
+  for _, name in ipairs { "heartbeat_timeout", "handshake_timeout", "stall_timeout", "shutdown_timeout" } do
     local ms = options[name]
     if ms and ms < SHORTEST_PLAUSIBLE_MS then
       program.advise(program.place(), name .. " is in milliseconds, and %g is hardly enough. For seconds, write %.0f",

@@ -84,6 +84,7 @@ describe("an error that nobody reads is logged once", function()
     ["hub:start_child { id = 1 }"] = "start_child has failed: invalid_child_spec",
     ['hub:start_children { id = "a" }'] = "start_children has failed: children_not_list",
     ['hub:register_hook_handlers("k", { { fn = print } })'] = "register_hook_handlers has failed: .*id",
+    ['phub.start_link { hub_id = "o", hook = {} }'] = "start_link has failed: invalid_config: .*hook",
     ['phub.node.start { name = "a@127.0.0.1", cokie = "c" }'] = "node.start has failed: .*cokie",
   } do
     warns(code, cause, code .. " --!")
@@ -139,6 +140,15 @@ describe("a server's module is checked", function()
     local function init() return "ok", { n = 0 } end --!
     gen_server.call(server { init = init, handle_call = function(state) return state.n + 1 end }, 1)]])
 
+  it("but not blamed for an error that has another cause", function()
+    local _, lines = run(PROGRAM:format [[
+      local function handle_call(state, message) return message.a.b end
+      gen_server.call(server { init = function() return true end, handle_call = handle_call }, true)
+      gen_server.call(server { init = function() return 1 end, handle_call = handle_call }, 2)]])
+    assert.matches("crashed", lines[2])
+    assert.not_matches("warn:", table.concat(lines))
+  end)
+
   is_quiet("and may have helpers, self as its state, and words as states", [[
     local M = { handle_case = function() end, terminal = function() end, init = function() return "ok" end }
     function M:handle_call(message) return { "ok", self }, "busy" end
@@ -151,6 +161,15 @@ describe("a dot and a colon are told apart", function()
     ['hub.stop_child("a")'] = "with a colon",
     ["hub.start_child {}"] = "with a colon",
     ["hub.which_children()"] = "with a colon",
+    ['hub.register_hook_handlers("k", {})'] = "with a colon",
+    ['gen_server:cast("a", "b")'] = "with a dot",
+    ['gen_server:timer("a", 1)'] = "with a dot",
+    ["gen_server:reply(1, 1)"] = "with a dot",
+    ["process:send(process.self(), {})"] = "with a dot",
+    ['process:register "a"'] = "with a dot",
+    ["process:link(process.self())"] = "with a dot",
+    ["process:trap_exit(true)"] = "with a dot",
+    ["process:cancel_timer(1)"] = "with a dot",
     ["phub.future.new().await()"] = "with a colon",
     ['assert(phub:start_link { hub_id = "other" })'] = "with a dot",
     ['assert(phub.node:start { name = "a@127.0.0.1" })'] = "with a dot",
@@ -179,6 +198,7 @@ end)
 describe("a message names", function()
   raises("the process", "no such process: stack", 'assert(gen_server.call("stack", 1)) --!')
   raises("what a supervisor takes", "children = ", 'assert(phub.supervisor.start_link { { id = "a" } }) --!')
+  raises("awaitable", "awaitable = true", 'local result = "start_initiated" result:await() --!')
   warns("the hook that was meant", "did you mean process_startups", "local _ = phub.hook.process_startup --!")
 
   it("a module that returns nothing, and a process that is a child already", function()
@@ -206,9 +226,22 @@ describe("what is legal, but hardly meant, gets a warning", function()
   local BOX = 'local actor = require "phub.actor" local Box = actor("box", {}) function Box:ring() end\n'
 
   warns("a delay as a time", "use actor.after", ACTORS, BOX .. 'function Box:go() actor.at(60000, "ring") end --!')
-  warns("false and a reason", "box:go has returned false", ACTORS, BOX .. 'function Box:go() return false, "no" end --!')
+  warns("false, reason", "box:go has returned false", ACTORS, BOX .. 'function Box:go() return false, "no" end --!')
   warns("a timeout in seconds", "heartbeat_timeout is in milliseconds", [[
     phub.stop(hub) phub.node.start { name = "a@127.0.0.1", heartbeat_timeout = 60 } --!]])
+
+  warns("another timeout in seconds", "shutdown_timeout is in milliseconds", [[
+    phub.stop(hub) phub.node.start { name = "a@127.0.0.1", shutdown_timeout = 10 } --!]])
+
+  it("nil as the function of phub.run", function()
+    local _, lines, place = run 'require "phub".process.spawn(os.exit, 0)\nrequire "phub".run(mian) --!'
+    assert.matches(place .. ": phub.run has got nil", lines[1], 1, true)
+  end)
+
+  it("but not a program that fails before it starts its actors", function()
+    local _, lines = run 'local actor = require "phub.actor"\nactor("box", {})\nerror "no"\nactor.start()'
+    assert.not_matches("warn:", table.concat(lines))
+  end)
 
   it("a file of actors that Lua runs", function()
     local result, lines, place = run '\nrequire "phub.actor"("box", {}) --!'
@@ -219,5 +252,38 @@ describe("what is legal, but hardly meant, gets a warning", function()
   it("and a failed method logs only the program's frames", function()
     local _, lines, place = run(PROGRAM:format(ACTORS), BOX .. 'function Box:go() error("no", 0) end --!')
     assert.matches("has failed in go%(%): no <%- stack traceback: <%- %S*" .. place .. ": in [^<]*$", lines[1])
+  end)
+end)
+
+describe("the warnings", function()
+  for name, code in pairs {
+    ["a key of a message"] = 'process.send(process.self(), { users = { ["hush-1"] = print } })',
+    ["the value of an option"] = 'phub.start_link { hub_id = "o", hooks = "hush" }',
+    ["a state"] = [[
+      local function handle_call(state) return state.n + 1 end
+      gen_server.call(server { init = function() return "hush" end, handle_call = handle_call }, 1)]],
+    ["a state in a tuple"] = [[
+      local function handle_call(state) return state.n + 1 end
+      gen_server.call(server { init = function() return { "ok", { "hush" } } end, handle_call = handle_call }, 1)]],
+  } do
+    it("do not show " .. name, function()
+      local log = table.concat(select(2, run(PROGRAM:format(code))))
+      assert.matches("warn:", log)
+      assert.not_matches("hush", log)
+    end)
+  end
+
+  it("end when a program generates ever new lines", function()
+    local _, lines = run(PROGRAM:format [[
+      for i = 1, 400 do load('local hub = ... hub:cast("nobody", 1)', "=" .. id .. "_" .. i)(hub) end]])
+    assert.equal(1001, #lines)
+    assert.matches("further ones are not logged", lines[1001])
+  end)
+
+  it("leave the error of phub.run unchanged for a coroutine's resumer", function()
+    local result, lines = run [[
+      local _, err = coroutine.resume(coroutine.create(function() require "phub".run(error, "no", 0) end))
+      assert(not err:find "traceback", err)]]
+    assert.same({ { code = 0 }, {} }, { result, lines })
   end)
 end)

@@ -3,6 +3,7 @@
 local uv = require "luv"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 package.path = "examples/?.lua;" .. package.path
@@ -32,7 +33,7 @@ local function is_running(pid)
 end
 
 describe("the demo", function()
-  local dir, temporary
+  local dir, temporary, node_log
 
   local function write(name, text)
     local file <close> = assert(io.open(dir .. "/" .. name, "wb"))
@@ -41,8 +42,13 @@ describe("the demo", function()
 
   -- The demo leads a process group, as in a terminal. With `has_proxy`, the environment names a proxy that is down.
   local function start(folder, script, path, has_proxy)
+    local lua = folders.new() .. "/lua" -- the demo deletes the logs of its nodes
+    node_log = lua .. ".log"
+    folders.write(lua, ('#!/bin/sh\nexec %s "$@" 2>>%s\n'):format(os_process.interpreter(), node_log))
+    assert(uv.fs_chmod(lua, tonumber("700", 8)))
     return os_process.script(script or "examples/demo/demo.lua", { args = { folder }, within = { "setsid" },
-      env = { TMPDIR = temporary, XDG_RUNTIME_DIR = temporary, PATH = path, no_proxy = false, NO_PROXY = false,
+      env = { TMPDIR = temporary, XDG_RUNTIME_DIR = temporary, PATH = path, LUA = lua,
+        no_proxy = false, NO_PROXY = false,
         http_proxy = has_proxy and "http://127.0.0.1:1" or false, all_proxy = false, ALL_PROXY = false } })
   end
 
@@ -122,6 +128,8 @@ describe("the demo", function()
     assert.matches("every child runs again, once, after %d+ ms", p.out)
     assert.matches("%d+ children moved: %d+ from node[13]", p.out)
     assert.matches("took their counts along", p.out)
+    assert.matches("is down", folders.read(node_log))
+    logs.assert_no_advice(p.errors .. folders.read(node_log))
     assert.is_nil(p.out:find("\27"), "control characters though stdout is no terminal")
   end)
 

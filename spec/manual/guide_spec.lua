@@ -5,6 +5,7 @@ local uv = require "luv"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local MS = 120000
@@ -51,6 +52,7 @@ describe("a reader", function()
     if not server then return end
     server:signal "int"
     server:wait(MS)
+    logs.assert_no_advice(server.errors)
     server = nil
   end
 

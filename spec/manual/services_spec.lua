@@ -2,6 +2,7 @@
 local phub = require "phub"
 local socket = require "phub.socket"
 local eventually = require "spec.support.eventually"
+local logs = require "spec.support.logs"
 local name_number = require "spec.support.name_number"
 local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
@@ -22,6 +23,7 @@ local function stop(nodes)
   for _, node in ipairs(nodes) do
     if node:is_running() then node:signal "term" end
     node:wait()
+    logs.assert_no_advice(node.errors)
   end
 end
 

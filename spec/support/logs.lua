@@ -18,6 +18,11 @@ function logs.without_slowness(log)
   end))
 end
 
+--- Fails for a warning about a line of the program (doc/api/mistakes.md).
+function logs.assert_no_advice(log)
+  assert.not_matches("warn: [^\n:]+:%d+: ", log)
+end
+
 function logs.assert_empty(log, message)
   assert.equal("", logs.without_slowness(log), message)
 end

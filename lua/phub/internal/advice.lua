@@ -48,6 +48,13 @@ local function is_read(name, level)
   return value ~= nil and (value == assert or value == package.loaded.luassert)
 end
 
+-- The keys of a message and the values of options may be secrets. The error itself keeps them.
+---@param text string
+---@return string
+local function without_data(text)
+  return (text:gsub('%[".*"%]', "[...]"):gsub('%[".*', "[...]"):gsub('got ".*"', "got a string"))
+end
+
 --- A function of phub's is about to return this error.
 ---@param err phub.error
 ---@return boolean  true: a repetition at the innermost line of Lua needs no further look
@@ -59,7 +66,7 @@ function advice.failed(err)
     if program.owns(info) then
       if name and not (name_level == level - 1 and is_read(name, level)) then
         local place = ("%s:%d"):format(info.short_src, info.currentline)
-        program.advise(place, name .. " has failed: " .. err.code .. ": %s", err.message)
+        program.advise(place, name .. " has failed: " .. err.code .. ": %s", without_data(err.message))
       end
       return not (name and is_nested)
     end
@@ -84,11 +91,11 @@ function rules.start_failed(reason, start)
     if is_error(reason) and reason.code == "start_failed" then reason = reason.reason end
   end
   if is_error(reason) and IS_MISTAKE[reason.code] and start and program.has_function(start) then
-    return program.advise(program.place_of(start), "a child cannot start: %s", tostring(reason))
+    return program.advise(program.place_of(start), "a child cannot start: %s", without_data(tostring(reason)))
   end
   local was_raised = type(reason) == "table" and reason[1] == "error" and type(reason[3]) == "string"
   if not was_raised then return end
-  local text = is_error(reason[2]) and tostring(reason[2]) or core.text(reason[2])
+  local text = is_error(reason[2]) and without_data(tostring(reason[2])) or core.text(reason[2])
   local place = causes.place_of(text) or causes.place_of(reason)
   if place and text:sub(1, #place + 2) == place .. ": " then text = text:sub(#place + 3) end
   program.advise(place, "a child cannot start: %s", (text:gsub("%s+no field package%.preload.*", "")))
@@ -111,9 +118,15 @@ function rules.start_takes_self(start, count)
   program.advise(program.place_of(start), "define a start function with a dot, not a colon: it gets no self")
 end
 
+function rules.run_lacks_function()
+  program.advise(program.place(), "phub.run has got nil instead of a function, so it only serves other processes")
+end
+
 -- True if only the standalone interpreter can catch an error of `phub.run`.
 ---@return boolean
 local function is_uncaught()
+  local _, is_main = coroutine.running()
+  if not is_main then return false end
   local level = 5 -- above the rule, its caller in C, and phub.run
   while debug.getinfo(level + 1, "l") do
     if debug.getinfo(level, "S").what == "C" then return false end
@@ -128,7 +141,8 @@ end
 ---@return string?  to be raised instead
 function rules.run_failed(err, traceback)
   if type(err) ~= "string" or type(traceback) ~= "string" or not is_uncaught() then return nil end
-  return ("%s\nin the function of phub.run, %s"):format(err, causes.trim(traceback))
+  local hint = err:find("(method 'await')", 1, true) and " (a start or stop returns a future with awaitable = true)"
+  return ("%s%s\nin the function of phub.run, %s"):format(err, hint or "", causes.trim(traceback))
 end
 
 for name, rule in pairs(server_advice) do rules["server_" .. name] = rule end

@@ -8,7 +8,10 @@ program.is_test = false
 
 local PHUB = debug.getinfo(1, "S").source:match "^(.*)internal/program%.lua$" or "=?"
 
+local MAX_WARNINGS = 1000 -- a program that generates code has ever new lines
+
 local warned = {} ---@type table<string, true>
+local warned_count = 0
 
 --- True if a frame of the stack is Lua code outside phub.
 ---@param info debuginfo  with the fields of "Sl"
@@ -55,9 +58,13 @@ end
 
 local function log_once(kind, place, format, ...)
   local prefix = place and place .. ": " or ""
-  if warned[prefix .. format] then return end
+  if warned_count == MAX_WARNINGS or warned[prefix .. format] then return end
   warned[prefix .. format] = true
+  warned_count = warned_count + 1
   core.log("warn", prefix .. format:format(...), kind)
+  if warned_count == MAX_WARNINGS then
+    core.log("warn", ("%d warnings about lines of the program; further ones are not logged"):format(MAX_WARNINGS))
+  end
 end
 
 --- Logs a warning about a line of the program, unless this node has logged one of that kind for that line.

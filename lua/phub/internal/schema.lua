@@ -125,6 +125,13 @@ local function place_of(n, name, level)
   return how and how.namewhat == "method" and n - 1 or n
 end
 
+-- True for `hub.name("text", ...)`, whose first argument is taken for the id of a hub. level: as for place_of
+local function lacks_hub(name, level)
+  if not core.hub_methods[name] then return false end
+  local _, first = debug.getlocal(level, 1)
+  return type(first) == "string" and not core.is_alive(first)
+end
+
 --- Raises as `luaL_argerror` does.
 ---@param n integer
 ---@param name string
@@ -134,6 +141,7 @@ function schema.argerror(n, name, wanted, value, level)
   level = level or 3
   local hint = n == 1 and program.is_phub_module(value) and " (" .. schema.USE_A_DOT .. ")" or ""
   if n == 1 and core.hub_methods[name] and wanted == "hub or its id" then hint = USE_A_COLON end
+  if n > 1 and lacks_hub(name, level) then hint = USE_A_COLON end
   error(("bad argument #%d to '%s' (%s expected, got %s)%s"):format(place_of(n, name, level), name, wanted,
     value == nil and "nil" or type(value), hint), level)
 end

@@ -105,14 +105,39 @@ function server_advice.returns_tag(module, callback, tag)
   program.advise(program.place_of(fn), TAG, callback, tag, RESULTS)
 end
 
+-- True if the error is about the first parameter of a callback.
+---@param module table
+---@param err string
+---@return boolean
+local function names_state(module, err)
+  local variable = err:match "attempt to index a %a+ value %(local '([%w_]+)'%)"
+  for _, name in ipairs { "handle_call", "handle_cast", "handle_info" } do
+    local fn = module[name]
+    if variable and program.has_function(fn) and debug.getlocal(fn, 1) == variable then return true end
+  end
+  return variable == "state"
+end
+
+---@param module table
 ---@param state any
 ---@param err string
 ---@return boolean
-local function is_cause(state, err)
-  local kind = type(state)
+local function is_cause(module, state, err)
   if not err:find "attempt to" and not err:find "bad argument" then return false end
-  if kind == "table" then return IS_TAG[rawget(state, 1)] and rawlen(state) <= 3 and err:find "nil" ~= nil end
-  return kind == "string" and err:find("(field '", 1, true) ~= nil or err:find("attempt to index a " .. kind) ~= nil
+  if type(state) == "table" then return IS_TAG[rawget(state, 1)] and rawlen(state) <= 3 and err:find "nil" ~= nil end
+  local has_read_field = err:find("nil value (field '", 1, true) or err:find("got nil", 1, true)
+  return type(state) == "string" and has_read_field ~= nil or names_state(module, err)
+end
+
+-- A state is the program's data, so only a tag or its type is logged.
+---@param state any
+---@return string
+local function describe(state)
+  if state == core.noreply then return "gen_server.noreply" end
+  if state == nil or type(state) == "boolean" then return tostring(state) end
+  if IS_TAG[state] then return ("%q"):format(state) end
+  if type(state) == "table" then return ("{ %q, ... }"):format(rawget(state, 1)) end
+  return "a " .. type(state)
 end
 
 --- A callback has raised an error, perhaps because the result of an earlier one has become the state.
@@ -120,10 +145,9 @@ end
 ---@param state any
 ---@param err any
 function server_advice.fails(module, state, err)
-  if type(err) ~= "string" or not is_cause(state, err) or not is_first(has_wrong_results, module) then return end
-  local shown = type(state) == "string" and ("%q"):format(state:sub(1, 40)) or core.text(state):sub(1, 60)
-  program.advise(program.place_of(module.init), "the state of this server is %s. %s",
-    state == core.noreply and "gen_server.noreply" or shown, RESULTS)
+  if type(err) ~= "string" or not is_cause(module, state, err) then return end
+  if not is_first(has_wrong_results, module) then return end
+  program.advise(program.place_of(module.init), "the state of this server is %s. %s", describe(state), RESULTS)
 end
 
 return server_advice

@@ -73,14 +73,20 @@ bool lph_is_callable(lua_State *L, int idx) {
 
 void lph_check_callable(lua_State *L, int arg) {
   if (lph_is_callable(L, arg)) return;
+  lph_type_error(L, arg, "function");
+}
+
+void lph_type_error(lua_State *L, int arg, const char *expected) {
   lph_check_dot(L, arg);
-  luaL_typeerror(L, arg, "function");
+  luaL_typeerror(L, arg, expected);
 }
 
 void lph_check_dot(lua_State *L, int arg) {
   lua_Debug ar;
-  if (arg != 1 || !lua_istable(L, 1) || !lua_getstack(L, 0, &ar)) return;
+  if (!lua_istable(L, 1) || !lua_getstack(L, 0, &ar)) return;
   lua_getinfo(L, "n", &ar);
-  if (strcmp(ar.namewhat, "method") == 0)
-    luaL_argerror(L, 1, "call this function with a dot, not a colon");
+  if (strcmp(ar.namewhat, "method") != 0) return;
+  bool is_object = arg > 1 && luaL_getmetafield(L, 1, "__name") != LUA_TNIL; /* a future, say */
+  if (!is_object) luaL_argerror(L, 1, "call this function with a dot, not a colon");
+  lua_pop(L, 1);
 }

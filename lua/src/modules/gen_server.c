@@ -299,7 +299,7 @@ static int server_cast(lua_State *L) {
 static int reply_to_ref(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_ref ref;
-  if (!lph_to_ref(L, 1, &ref)) luaL_typeerror(L, 1, "from (of handle_call)");
+  if (!lph_to_ref(L, 1, &ref)) lph_type_error(L, 1, "from (of handle_call)");
   lua_settop(L, 2);
   lua_pushnil(L);
   if (lph_reply(ctx, L, 2, ref)) return 2;
@@ -309,6 +309,7 @@ static int reply_to_ref(lua_State *L) {
 
 /* The `from` of a call that has a receipt is a table. */
 static int server_reply(lua_State *L) {
+  if (lua_gettop(L) > 2) lph_check_dot(L, 1);
   if (lph_is_intercepted(lph_get(L)) || lua_istable(L, 1))
     return lph_intercept(L, "reply", reply_to_ref);
   return reply_to_ref(L);

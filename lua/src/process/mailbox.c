@@ -503,7 +503,7 @@ static int process_cancel_timer(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_ref ref;
   uint64_t left;
-  if (!lph_to_ref(L, 1, &ref)) luaL_typeerror(L, 1, "timer");
+  if (!lph_to_ref(L, 1, &ref)) lph_type_error(L, 1, "timer");
   if (!ph_cancel_timer(ctx->sys, ref, &left))
     lua_pushboolean(L, 0);
   else if (left == UINT64_MAX)

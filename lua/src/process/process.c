@@ -215,7 +215,7 @@ static int process_monitor(lua_State *L) {
 static int process_demonitor(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_ref ref;
-  if (!lph_to_ref(L, 1, &ref)) luaL_typeerror(L, 1, "ref");
+  if (!lph_to_ref(L, 1, &ref)) lph_type_error(L, 1, "ref");
   ph_msg *before = NULL, *down = ph_demonitor(self_proc(L, ctx), ref, &before);
   /* The process may be receiving: a coroutine of the user's, a match function or a finalizer may
    * call this meanwhile. */
@@ -233,7 +233,7 @@ static int process_demonitor(lua_State *L) {
 
 static int process_trap_exit(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
-  luaL_checktype(L, 1, LUA_TBOOLEAN);
+  if (!lua_isboolean(L, 1)) lph_type_error(L, 1, "boolean");
   ph_proc *p = self_proc(L, ctx);
   bool before = p->trap_exit;
   p->trap_exit = lua_toboolean(L, 1);
@@ -244,7 +244,7 @@ static int process_trap_exit(lua_State *L) {
 /* Whoever calls it need not be a hub's child yet: init runs before the hub knows the process. */
 static int process_stay(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
-  luaL_checktype(L, 1, LUA_TBOOLEAN);
+  if (!lua_isboolean(L, 1)) lph_type_error(L, 1, "boolean");
   ph_stay(self_proc(L, ctx), lua_toboolean(L, 1));
   lua_pushboolean(L, true);
   return 1;
@@ -255,7 +255,7 @@ static int process_stay(lua_State *L) {
  */
 
 static const char *check_name(lua_State *L, int arg, size_t *n) {
-  luaL_checktype(L, arg, LUA_TSTRING);
+  if (lua_type(L, arg) != LUA_TSTRING) lph_type_error(L, arg, "string");
   const char *name = lua_tolstring(L, arg, n);
   luaL_argcheck(L, *n > 0 && *n <= 255, arg, "a name has 1 to 255 bytes");
   return name;
@@ -292,7 +292,7 @@ static int process_unregister(lua_State *L) {
 static int process_whereis(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   size_t n;
-  luaL_checktype(L, 1, LUA_TSTRING);
+  if (lua_type(L, 1) != LUA_TSTRING) lph_type_error(L, 1, "string");
   const char *name = lua_tolstring(L, 1, &n);
   lph_main_turn(ctx, L);
   lph_push_pid(L, ph_whereis(ctx->sys, name, n));

@@ -585,7 +585,7 @@ void lph_timers_take(lua_State *L, lph_proc *lp, const ph_msg *m) {
 /* ---- For programs ---- */
 
 static void check_name(lua_State *L) {
-  if (lua_type(L, 1) != LUA_TSTRING) luaL_typeerror(L, 1, "string");
+  if (lua_type(L, 1) != LUA_TSTRING) lph_type_error(L, 1, "string");
 }
 
 static lph_proc *check_server(lua_State *L) {

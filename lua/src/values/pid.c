@@ -31,7 +31,7 @@ bool lph_to_ref(lua_State *L, int idx, ph_ref *out) {
 
 ph_pid lph_check_pid(lua_State *L, int arg) {
   ph_pid pid;
-  if (!lph_to_pid(L, arg, &pid)) luaL_typeerror(L, arg, "pid");
+  if (!lph_to_pid(L, arg, &pid)) lph_type_error(L, arg, "pid");
   return pid;
 }
 
@@ -50,10 +50,7 @@ int lph_to_ms(lua_State *L, int idx, uint64_t *out) {
 uint64_t lph_check_ms(lua_State *L, int arg, uint64_t def) {
   uint64_t ms = 0;
   if (lua_isnoneornil(L, arg)) return def;
-  if (lua_type(L, arg) != LUA_TNUMBER) {
-    lph_check_dot(L, arg);
-    luaL_typeerror(L, arg, "number of milliseconds");
-  }
+  if (lua_type(L, arg) != LUA_TNUMBER) lph_type_error(L, arg, "number of milliseconds");
   if (lph_to_ms(L, arg, &ms) < 0) luaL_argerror(L, arg, "milliseconds must be at least 0");
   return ms;
 }

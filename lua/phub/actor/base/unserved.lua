@@ -8,6 +8,14 @@ local UNSERVED = "the program has ended without starting its actors. Run phub se
 local place ---@type string?  of the script's first type, until the warning is no longer due
 local is_forgotten = false
 
+-- A script that would start its actors has ended early, probably by an error that is reported already.
+---@param script string
+---@return boolean
+local function mentions_start(script)
+  local file <close> = io.open(script, "rb")
+  return file ~= nil and (file:read "a" or ""):find "%.start%s*[({]" ~= nil
+end
+
 --- Notes the declaration of a type.
 ---@param declarer? function
 function unserved.note(declarer)
@@ -17,7 +25,8 @@ function unserved.note(declarer)
   if not is_in_script or not is_interpreted or place or is_forgotten then return end
   place = program.place()
   debug.getregistry()[unserved] = setmetatable({}, { __gc = function() -- when the Lua state closes
-    if not is_forgotten and not program.is_test then program.advise(place, UNSERVED, script) end
+    if is_forgotten or program.is_test or mentions_start(script) then return end
+    program.advise(place, UNSERVED, script)
   end })
 end
 
