@@ -3,6 +3,7 @@ local callable = require "phub.internal.callable"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local defaults = require "phub.actor.state.defaults"
+local find_observers = require "phub.actor.base.find_observers"
 local find_options = require "phub.find.options"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.base.helpers"
@@ -101,6 +102,7 @@ local function query_function(name)
     end
     local find = require "phub.find"
     if context.current() then return find.step(name, def.name, query or {}) end
+    find_observers.notify()
     return (name == "count" and find.count or find.page)(def.name, query or {})
   end
 end

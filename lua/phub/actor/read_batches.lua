@@ -1,8 +1,8 @@
 -- Runs many readers on one commit, for watches (doc/dev/live_design.md). An actor with rows is read on its node, with
 -- one checkpoint for the batch. Any other is read on the calling node.
 local ask = require "phub.peer.ask"
-local code = require "phub.actor.base.code"
 local core = require "phub.core"
+local find_observers = require "phub.actor.base.find_observers"
 local format = require "phub.rows.format"
 local once = require "phub.once"
 local readers = require "phub.actor.readers"
@@ -29,6 +29,7 @@ local PIECE_BYTES = 16384 -- of an answer, which may exceed max_message
 ---@field ms number
 ---@field is_personal? true  it has asked for its caller
 ---@field has_read_clock? true
+---@field find? { place: string? }  its first find or count
 ---@field is_unknown? true  the node's code has no such reader
 
 ---@class phub.actor.batch_answer
@@ -36,8 +37,7 @@ local PIECE_BYTES = 16384 -- of an answer, which may exceed max_message
 ---@field cpu_ms number
 ---@field revision string  of the state and the rows; empty if the actor does not exist
 ---@field packed? string|false  that state, if `allow` takes it
----@field code? any  the digest of the code that has run
----@field other_code? string  the node, if its code differs from the caller's
+---@field node? string  the actor's node, if the batch has run there
 
 ---@class phub.actor.batch_source
 ---@field def phub.actor.definition
@@ -65,7 +65,7 @@ end }
 local function run_of(reader, outcome)
   return {
     outcome = outcome, ms = core.now() - reader.began, is_personal = reader.is_personal,
-    has_read_clock = reader.has_read_clock,
+    has_read_clock = reader.has_read_clock, find = reader.find,
   }
 end
 
@@ -74,6 +74,10 @@ end
 ---@param reads phub.actor.batch_read[]
 local function work(worker, source, reads)
   local def, deadline, bytes = source.def, core.now() + read_batches.MS, 0
+  local _ <close> = find_observers.add(function(place)
+    local reader = worker.reader
+    if reader and not reader.find then reader.find = { place = place } end
+  end)
   for i, read in ipairs(reads) do
     if def.readers and def.readers[read.message[1]] then
       if source.transaction then source.transaction:detach() end
@@ -159,7 +163,6 @@ end
 function read_batches.answer(say, id, ...)
   local answer, err = run_here(id, ...)
   if not answer then return nil, err end
-  answer.code = code.digest((assert(registry.parse_id(id))))
   local bytes = assert(core.state_pack(answer))
   local last = (#bytes - 1) // PIECE_BYTES * PIECE_BYTES
   for at = 1, last, PIECE_BYTES do say { bytes:sub(at, at + PIECE_BYTES - 1) } end
@@ -168,22 +171,42 @@ end
 
 -- ---- On the calling node
 
----@param def phub.actor.definition
+---@param node string
+---@param ... any  for run_here
+---@return phub.actor.batch_answer?, phub.error?
+local function run_there(node, ...)
+  local pieces = {}
+  local function collect(part) table.insert(pieces, part[1]) end
+  local last, err = ask.node(node, { "read_batch", ... }, SLOW_MS + WAIT_MS, collect)
+  if not last then return nil, err end
+  return core.once_unpack(table.concat(pieces) .. last)
+end
+
 ---@param id string
 ---@param ... any  for run_here
 ---@return phub.actor.batch_answer?, phub.error?
-local function run_at_actor(def, id, ...)
+local function run_at_actor(id, ...)
   if not core.get_pid(registry.HUB, id) then core.child_await(registry.HUB, id, WAKE_MS) end
   local pid = core.get_pid(registry.HUB, id)
   if not pid then return not_here() end
-  if pid.node == core.node_self() then return run_here(id, ...) end
-  local pieces = {}
-  local function collect(part) table.insert(pieces, part[1]) end
-  local last, err = ask.node(pid.node, { "read_batch", id, ... }, SLOW_MS + WAIT_MS, collect)
-  if not last then return nil, err end
-  local answer = core.once_unpack(table.concat(pieces) .. last)
-  if answer.code ~= code.digest(def) then answer.other_code = pid.node end
-  return answer
+  local node = pid.node
+  local answer, err
+  if node == core.node_self() then
+    answer, err = run_here(id, ...)
+  else
+    answer, err = run_there(node, id, ...)
+  end
+  if answer then answer.node = node end
+  return answer, err
+end
+
+--- Where a batch would run on the actor's rows.
+---@param def phub.actor.definition
+---@param name string
+---@return string?  nil unless the actor is awake
+function read_batches.node_of(def, name)
+  local pid = core.get_pid(registry.HUB, registry.id(def, name))
+  return pid and pid.node
 end
 
 --- Runs the first reads on the given state or a later one.
@@ -199,7 +222,7 @@ function read_batches.run(def, name, packed, reads, is_slow)
   if packed == nil then return nil, err end
   local revision = packed and core.state_revision(packed) or ""
   if packed and def.rows and core.state_record(packed, format.SUMMARY) then
-    answer, err = run_at_actor(def, registry.id(def, name), reads, is_slow, def.allow_takes_state and revision or false)
+    answer, err = run_at_actor(registry.id(def, name), reads, is_slow, def.allow_takes_state and revision or false)
   else
     local transaction = def.rows and transactions.new(stores.EMPTY, def --[[@as phub.rows.rules]], always)
     local source = { def = def, name = name, packed = packed, transaction = transaction, is_intact = always }

@@ -1,6 +1,9 @@
 -- Gets the results of one actor's watched readers, and shares them (doc/dev/live_design.md).
 --
 -- A watch that asks gets either a result of its own revision, or one of a batch that began after its request.
+--
+-- Nodes may differ in their code and settings, so a revision alone does not decide a result. All results are outdated
+-- when a node that has made one leaves, or no longer runs the actor.
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
 local Lanes = require "phub.gateway.live.lanes"
@@ -51,7 +54,8 @@ local MISSING = failed_member "the reader has had no result for 10 s, and is tri
 ---@field private asked_at table<phub.gateway.reader_watch, number>  until a watch has a result or is told of the delay
 ---@field private lanes phub.gateway.lanes
 ---@field private batches integer  that have begun
----@field private other_code table<string, true>  the nodes that have made results with other code than this node's
+---@field private makers table<string, true>  the nodes that have run the actor and made the current results
+---@field private departed_after integer  the value of `batches` when a node last left
 ---@field private problem? string  the latest reason for a missing result
 ---@field private reporter? phub.pid
 local Results = {}
@@ -62,7 +66,8 @@ Results.__index = Results
 ---@return phub.gateway.results
 function Results.new(def, name)
   local self = setmetatable({
-    def = def, name = name, targets = {}, counts = {}, watches = {}, asked_at = {}, batches = 0, other_code = {},
+    def = def, name = name, targets = {}, counts = {}, watches = {}, asked_at = {}, batches = 0, makers = {},
+    departed_after = 0,
   }, Results)
   self.lanes = Lanes.new(function(jobs, is_slow) return self:run(jobs, is_slow) end)
   return self
@@ -167,10 +172,13 @@ function Results:settle(job, caller, run, basis, batch)
   job.class = class_after(run)
   if run.outcome or run.is_personal then target.is_personal = run.is_personal end
   if run.outcome then
-    result = snapshots.of_member(self:member_of(target.query.message[1], run.outcome))
+    local reader = target.query.message[1]
+    if run.find then view.warn_of_find(("the reader %s:%s"):format(self.def.name, reader), run.find.place) end
+    result = snapshots.of_member(self:member_of(reader, run.outcome))
     result.revision = basis.revision
     local keeper = target.jobs[not run.is_personal and SHARED or caller]
-    local is_reusable = not run.has_read_clock and result.member ~= FAILED
+    local follows_revision = not run.has_read_clock and not run.find
+    local is_reusable = follows_revision and result.member ~= FAILED
     if keeper then keeper.result = is_reusable and result or nil end
   end
   for watch, asked in next, waiting do
@@ -211,7 +219,9 @@ function Results:run(jobs, is_slow)
   if answer then basis, err = self:basis_of(answer) end
   self.problem = err and err.message
   if not (answer and basis) then return nil end
-  if answer.other_code then self.other_code[answer.other_code] = true end
+  local may_be_outdated = answer.node and self.departed_after >= batch
+  if may_be_outdated then return answer.cpu_ms end -- the jobs stay in their lane
+  if answer.node then self.makers[answer.node] = true end
   local began, is_lacking = core.now(), false
   for i, run in ipairs(answer.runs) do
     self:settle(jobs[i], reads[i].caller, run, basis, batch)
@@ -236,19 +246,37 @@ function Results:discard(revision)
   end
 end
 
+---@private
+function Results:rerun_all()
+  self.makers = {}
+  self:discard()
+  for watch in next, self.watches do watch:outdate() end
+end
+
+--- True if the actor runs on another node than one that has made results.
+---@private
+---@return boolean
+function Results:has_moved()
+  local node = next(self.makers) and read_batches.node_of(self.def, self.name)
+  if not node then return false end
+  for maker in next, self.makers do
+    if maker ~= node then return true end
+  end
+  return false
+end
+
+--- An actor announces its state when it starts, so this also follows each move.
 ---@param snapshot phub.gateway.snapshot  before any watch gets it
 function Results:note_state(snapshot)
+  if self:has_moved() then self:rerun_all() end
   if self.latest and self.latest.revision ~= snapshot.revision then self:discard(snapshot.revision) end
   self.latest = snapshot
 end
 
---- After a deploy, the same revision may have other results.
 ---@param node string  that has gone
 function Results:note_node_down(node)
-  if not self.other_code[node] then return end
-  self.other_code[node] = nil
-  self:discard()
-  for watch in next, self.watches do watch:refresh() end
+  self.departed_after = self.batches
+  if self.makers[node] then self:rerun_all() end
 end
 
 -- ---- watches -------------------------------------------------------------------------------------

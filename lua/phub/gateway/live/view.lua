@@ -4,6 +4,7 @@ local core = require "phub.core"
 local cpu_shares = require "phub.inspect.cpu_shares"
 local entry_points = require "phub.internal.entry_points"
 local failure = require "phub.gateway.base.failure"
+local find_observers = require "phub.actor.base.find_observers"
 local json = require "phub.json"
 local once = require "phub.once"
 local permission = require "phub.gateway.auth.permission"
@@ -20,11 +21,25 @@ local SEED = core.once_random()
 local WEAK = { __mode = "v" }
 local CALLS = "the view of %s calls another actor, but a watch shows that actor's changes only when its own actor " ..
   "changes too. Watch both actors, or let the other one cast its changes to this one"
+local FINDS = "%s is watched and runs a find or a count, but an open watch shows a new result only when its own " ..
+  "actor changes. Let the other actors cast their changes to this one, or fetch the result when you need it"
 
 local warns_of_calls = false
 
---- For development.
+--- For development. Finds count as calls.
 function view.warn_of_calls() warns_of_calls = true end
+
+---@param subject string  the view or the reader
+---@param place string?  of the find
+function view.warn_of_find(subject, place)
+  if warns_of_calls then program.warn_once(place, FINDS:format(subject)) end
+end
+
+---@param def phub.actor.definition
+---@return table  to be closed after the view
+local function watch_for_finds(def)
+  return find_observers.add(function(place) view.warn_of_find("the view of " .. def.name, place) end)
+end
 
 ---@param def phub.actor.definition
 ---@param name string
@@ -188,6 +203,7 @@ function view.event(source, snapshot, state, user, format)
   local event = not user and shared.by_result[true] ---@type phub.gateway.event|false
   if event then return event end
   local _ <close> = warns_of_calls and watch_for_calls(def, source.name) or nil
+  local _ <close> = warns_of_calls and watch_for_finds(def) or nil
   local ok, value = once.call_view(def.view, debug.traceback, state, user)
   local result = not user or ok and shared.credit > 0 and core.state_pack(value)
   event = result and shared.by_result[result]

@@ -12,7 +12,7 @@ local Watch = require "phub.gateway.live.watched_actor"
 ---@field revision? string  of the feed's last state that `allow` has admitted
 ---@field private results phub.gateway.results
 ---@field private sent? string  the revision of the last result, unless an error has replaced it
----@field private unjudged? { result: phub.gateway.snapshot, member: string }  of another revision
+---@field private unjudged? { result: phub.gateway.snapshot, member: string, is_outdated: true? }  of another revision
 local ReaderWatch = {}
 for name, method in pairs(Watch) do ReaderWatch[name] = method end
 ReaderWatch.__index = ReaderWatch
@@ -69,6 +69,7 @@ function ReaderWatch:show(snapshot)
   if unjudged then
     snapshots.revive(unjudged.result, false, unjudged.member)
     self:send(unjudged.result)
+    if unjudged.is_outdated then self.sent = nil end
     return self:rejoin()
   end
   self.revision = snapshot.revision
@@ -94,6 +95,12 @@ end
 function ReaderWatch:refresh()
   if self.sent then self:reread() end
   self.sent = nil
+end
+
+--- The watch asks for another result, also if the revision stays the same.
+function ReaderWatch:outdate()
+  if self.unjudged then self.unjudged.is_outdated = true end
+  self:refresh()
 end
 
 ---@param snapshot phub.gateway.snapshot
