@@ -4,6 +4,8 @@
  * a turn, so that processes run in between, and later events wait in their order. A subscriber with
  * room gets some of those later events early, and handles them all in one turn of its own. When
  * too many wait, the publisher completes the oldest one itself, and then gives way. */
+#include "topic/deliver.h"
+
 #include "topic/internal.h"
 
 enum {
@@ -27,6 +29,13 @@ typedef struct ph__event {
 } ph__event;
 
 /* ---- To one subscriber */
+
+void ph_topic_set_byte_limit(ph_topics *ts, const ph_proc *p, const char *name, size_t n,
+                             size_t bytes) {
+  const ph__topic *t = ph__topic_find(ts, name, n);
+  ph__own *o = t ? ph__member_find(ts, t, p->pid) : NULL;
+  if (o) o->byte_limit = bytes;
+}
 
 /* The one in the mailbox grows while it is unread: then that has a reference, too. */
 static void miss(ph__own *o, uint64_t n) {
@@ -74,7 +83,7 @@ static bool has_room_for_burst(const ph__own *o) {
 
 void ph__deliver_event(ph__own *o, ph_bytes *event, uint64_t missed, ph_ref ref) {
   const ph_msgq *unread = &o->proc->mailbox;
-  bool is_below_limit = unread->count < o->limit && unread->bytes < PH__UNREAD_BYTES;
+  bool is_below_limit = unread->count < o->limit && unread->bytes < o->byte_limit;
   bool room = is_below_limit || has_room_for_burst(o);
   if (o->untold && room) miss(o, 0);
   ph_msg *m = room && event ? ph_msg_shared(o->proc->sys, PH_C_INFO, event) : NULL;

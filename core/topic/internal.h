@@ -73,6 +73,7 @@ typedef struct ph__own { /* a subscriber of this node */
   uint64_t had;     /* number of the last event that it was given, or that came before it */
   uint64_t behind_at; /* ph_proc.busy when its unread messages last passed a mark */
   size_t limit;
+  size_t byte_limit; /* of the mailbox of `proc` */
   bool presence, initial, left;
 } ph__own;
 

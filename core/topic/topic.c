@@ -153,6 +153,7 @@ static ph__own *own_new(ph_topics *ts, ph__topic *t, ph_pid pid, ph_proc *p) {
   if (ph__member_add(ts, &o->m.key)) goto no_member;
   if (p && ph_hook_end(p, &o->end)) goto no_hook;
   o->proc = p;
+  o->byte_limit = PH__UNREAD_BYTES;
   o->had = ts->events;
   stand(o);
   ph_list_init(&o->log.list);

@@ -96,7 +96,8 @@ describe("a client that reads nothing", function()
   it("has the states of its events counted, also if they first came with another user's events", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     burst(cluster[1], { { "pad", 15000 }, { "set", "ann", true, "first" } })
-    local written = cluster[1]:run(function()
+    local written, kept, left = cluster[1]:run(function()
+      local kept_states, most = require "phub.gateway.live.kept_states", 0
       local sink, room, sleep = { is_stream = true }, phub.actor "room" "a", phub.process.sleep
       function sink:write(text)
         self[#self + 1] = text
@@ -111,10 +112,12 @@ describe("a client that reads nothing", function()
       for _ = 1, 100 do
         sleep(20)
         _G.assert(room:add "bob" and room:whisper "bob" and room:whisper "ann")
+        most = math.max(most, kept_states.bytes())
       end
       sleep(20000)
-      return table.concat(sink)
+      return table.concat(sink), most, kept_states.bytes()
     end)
-    assert.matches('"missed":true', written)
+    assert.near(100 * 15000, kept, 100 * 1000)
+    assert.same({ 100, 0 }, { select(2, written:gsub('"event"', "")), left })
   end)
 end)

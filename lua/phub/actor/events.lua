@@ -40,6 +40,7 @@ ask.handle(events.PING, function() return true end)
 
 local MAX_NAME, MAX_DATA_BYTES, MAX_BATCH_BYTES = 255, 64 << 10, 512 << 10
 local OVERHEAD_BYTES = 128 -- of an event in a queue
+local PACE_BYTES = 1 << 20 -- a quarter of what the link to a node queues before its topics drop messages
 local RULES = { to = function(value) return type(value) ~= "string" and "the sub of a user" or nil end }
 
 --- What an event counts against the limits of batches and queues.
@@ -92,6 +93,17 @@ local function publish(instance, batch)
   if not core.publish(notices.topic(id), batch) then publish_gap(id) end
 end
 
+--- The batches of all methods that share a commit leave at once. So a watched actor waits for its commit now and then.
+---@param instance phub.actor.instance
+---@param child phub.once.instance
+---@param batch phub.actor.batch  of a method whose state has been saved
+local function pace(instance, child, batch)
+  instance.unpaced_bytes = (instance.unpaced_bytes or 0) + batch.bytes + #batch.packed
+  if instance.unpaced_bytes < PACE_BYTES then return end
+  instance.unpaced_bytes = 0
+  if next(core.subscribers(notices.topic(batch.id))) then child:checkpoint() end
+end
+
 ---@param instance phub.actor.instance
 ---@param child phub.once.instance
 ---@param event phub.actor.event
@@ -117,7 +129,9 @@ local function emit_in_method(instance, child, event)
     instance.batch = new
     run:on_commit(function()
       instance.batch, new.packed = nil, idle_states.pack(instance.data)
-      if new.packed then publish(instance, new) else publish_gap(new.id) end
+      if not new.packed then return publish_gap(new.id) end
+      publish(instance, new)
+      pace(instance, child, new)
     end)
   end
   local batch = assert(instance.batch)

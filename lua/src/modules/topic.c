@@ -6,6 +6,7 @@
 #include "hubs/hubs.h"
 #include "modules/modules.h"
 #include "process/outbox.h"
+#include "topic/deliver.h"
 
 enum { MAX_LIMIT = 1000 * 1000 };
 
@@ -80,6 +81,19 @@ static int topic_subscribe(lua_State *L) {
   if (rc) return lph_error(L, rc, NULL);
   lua_pushboolean(L, 1);
   return 1;
+}
+
+/* (name, options, bytes): with another limit on unread bytes, for a process that never moves. */
+static int topic_subscribe_buffered(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  size_t n;
+  const char *name = check_name(L, &n);
+  lua_Integer bytes = luaL_checkinteger(L, 3);
+  luaL_argcheck(L, bytes > 0, 3, "a positive integer expected");
+  int results = topic_subscribe(L);
+  if (results == 1)
+    ph_topic_set_byte_limit(&ctx->node->topics, subscriber(L, ctx), name, n, (size_t)bytes);
+  return results;
 }
 
 static int topic_unsubscribe(lua_State *L) {
@@ -168,11 +182,10 @@ static int topic_subscribers(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {{"subscribe", topic_subscribe},
-                                     {"unsubscribe", topic_unsubscribe},
-                                     {"publish", topic_publish},
-                                     {"subscribers", topic_subscribers},
-                                     {NULL, NULL}};
+static const luaL_Reg functions[] = {
+    {"subscribe", topic_subscribe},     {"subscribe_buffered", topic_subscribe_buffered},
+    {"unsubscribe", topic_unsubscribe}, {"publish", topic_publish},
+    {"subscribers", topic_subscribers}, {NULL, NULL}};
 
 void lph_open_topic(lph_ctx *ctx, lua_State *L) {
   ctx->packed.env = ctx->env;

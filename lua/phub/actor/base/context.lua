@@ -26,6 +26,7 @@ local context = {}
 ---@field batch? phub.actor.batch  once the method has emitted an event
 ---@field owes_notice boolean  see phub.actor.notices
 ---@field gap_reporter? phub.pid  once this process has published events
+---@field unpaced_bytes? integer  of the batches since the last wait for a commit, in phub.actor.events
 ---@field outdated_timer? table  the event of a replayed timer whose schedule a migration has changed
 ---@field ids? integer  how many ids of tasks or maps the method has made
 ---@field from? phub.once.from  of a hidden actor's call, unless its reply is deferred

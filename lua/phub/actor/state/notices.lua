@@ -17,6 +17,8 @@ local TOPIC_BYTES = 255
 local MAX_STATE_BYTES = 4096
 -- A subscriber skips most states of an actor that changes often. A read now and then is cheaper than a state in each notice.
 local MIN_GAP_MS, MAX_SKIPPED = 10, 2
+-- A subscriber takes no message during a read. Meanwhile a burst of events may arrive, each with a copy of the state.
+local MAX_UNREAD, MAX_UNREAD_BYTES = 65536, 64 << 20
 
 ---@class phub.actor.notice
 ---@field id string  actors with very long names may share a topic
@@ -74,11 +76,17 @@ end
 local Subscription = {}
 Subscription.__index = Subscription
 
+---@param id string
+---@param number integer|true
+local function subscribe(id, number)
+  assert(core.subscribe_buffered(notices.topic(id), { info = number, limit = MAX_UNREAD }, MAX_UNREAD_BYTES))
+end
+
 --- Subscribes the calling process.
 ---@param id string  of an actor
 ---@return phub.actor.subscription
 function notices.subscribe(id)
-  assert(core.subscribe(notices.topic(id)))
+  subscribe(id, true)
   return setmetatable({ id = id, reads = 0, number = true }, Subscription)
 end
 
@@ -89,7 +97,7 @@ function Subscription:note_read(packed)
   local wants_states = packed and #packed <= MAX_STATE_BYTES and self.skipped and self.skipped <= MAX_SKIPPED
   self.reads, self.sender, self.skipped = self.reads + 1, nil, self.skipped and 0
   local number = wants_states and self.reads or true
-  if number ~= self.number then assert(core.subscribe(notices.topic(self.id), { info = number })) end
+  if number ~= self.number then subscribe(self.id, number) end
   self.number = number
 end
 

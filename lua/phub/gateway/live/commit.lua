@@ -1,41 +1,36 @@
 -- The state that a method has committed with its events. Its view decides who may see them: a feed skips states, so a
 -- later view could admit a user who was excluded at that commit.
 local core = require "phub.core"
+local kept_states = require "phub.gateway.live.kept_states"
 local view = require "phub.gateway.live.view"
 
-local LARGE_BYTES = 16384
-local KEEP_MS = 5000 -- for which slow watchers may keep a large state in memory
 local WEAK = { __mode = "v" }
 
 ---@class phub.gateway.commit
----@field packed? string  nil once it has expired
----@field bytes integer  what it counts against the limits of queues
----@field private charged table<string|true, true>  the users whose queues have counted it; `true`: all
----@field package snapshot? phub.gateway.snapshot  once a watcher has needed it
+---@field packed? string  nil once nobody holds the commit, or if there was no room for the state
+---@field private holders integer  the batches and parcels that wait with it
+---@field private shelf phub.gateway.shelf
+---@field private number integer  on that shelf
+---@field private decoded? { snapshot: phub.gateway.snapshot? }  weak, because no limit counts it
 local Commit = {}
 Commit.__index = Commit
 
+--- The caller holds the commit.
+---@param shelf phub.gateway.shelf
 ---@param packed string
 ---@return phub.gateway.commit
-function Commit.new(packed)
-  local self = setmetatable({ packed = packed, bytes = math.min(#packed, LARGE_BYTES), charged = {} }, Commit)
-  if #packed <= LARGE_BYTES then return self end
-  local weak = setmetatable({ self }, WEAK)
-  core.spawn(function()
-    core.sleep(KEEP_MS)
-    local commit = weak[1]
-    if commit then commit.packed, commit.snapshot = nil, nil end
-  end)
+function Commit.new(shelf, packed)
+  local self = setmetatable({ packed = packed, holders = 1, shelf = shelf, number = 0 }, Commit)
+  self.number = kept_states.add(shelf, self)
   return self
 end
 
---- What the state adds to a parcel. It counts once for each addressee, however many batches share it.
----@param to? string
----@return integer
-function Commit:charge(to)
-  if self.charged[to or true] then return 0 end
-  self.charged[to or true] = true
-  return self.bytes
+function Commit:hold() self.holders = self.holders + 1 end
+
+function Commit:release()
+  assert(self.holders > 0)
+  self.holders = self.holders - 1
+  if self.holders == 0 then kept_states.remove(self.shelf, self.number) end
 end
 
 --- Whether `allow` admits the user to this state, and the view is not null, false or a failure. Nil if that is unknown.
@@ -44,15 +39,15 @@ end
 ---@param format phub.gateway.event_format
 ---@return boolean?
 function Commit:is_visible(watch, user, format)
-  local source, snapshot = watch.source, self.snapshot
+  local source, packed = watch.source, self.packed
+  if not packed then return nil end
+  local snapshot = self.decoded and self.decoded.snapshot
   if not snapshot then
-    local packed = self.packed
-    if not packed then return nil end
     local state, err = view.decode(source.def, source.name, packed)
     if err then return nil end
     local revision = state and core.state_revision(packed) or ""
     snapshot = { state = state, serial = 0, revision = revision, watchers = math.maxinteger, events = {} }
-    self.snapshot = self.packed and snapshot
+    self.decoded = setmetatable({ snapshot = snapshot }, WEAK)
   end
   if snapshot.revision == watch.visible_revision then return true end
   local verdict = source.def.allow_takes_state and watch.grant and watch.grant:check(snapshot.state) or "allowed"

@@ -257,6 +257,7 @@ end
 function server.terminate(self)
   if feeds[self.id] ~= self then return end
   feeds[self.id], metrics.watched_actors = nil, metrics.watched_actors - 1
+  if self.relay then self.relay:drop_waiting() end
   for watcher in next, self.watchers do watcher:close() end
 end
 

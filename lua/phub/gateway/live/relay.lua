@@ -4,8 +4,9 @@
 -- state before it writes them (doc/dev/events_design.md).
 local Commit = require "phub.gateway.live.commit"
 local events = require "phub.actor.events"
+local kept_states = require "phub.gateway.live.kept_states"
 
-local MAX_WAITING_BYTES = 1 << 20
+local MAX_WAITING_BYTES = 8 << 20 -- of events. Their states count in kept_states.lua
 local MAX_SENDERS = 1000 -- in each of two generations
 local METHODS = ""       -- stands for the actor itself among its tasks
 
@@ -29,15 +30,15 @@ local METHODS = ""       -- stands for the actor itself among its tasks
 ---@field private listeners table<phub.gateway.listener, true>
 ---@field private by_user table<string, table<phub.gateway.listener, true>>
 ---@field private waiting phub.gateway.waiting_batch[]
----@field private last { commit: phub.gateway.commit? }  weak. Batches with equal states share it
 ---@field private bytes integer  of those batches
+---@field private shelf phub.gateway.shelf
+---@field private last? phub.gateway.commit  batches with equal states share it
 ---@field private senders table<string, phub.pid>  by task: the process whose events have been checked by a read
 ---@field private older_senders table<string, phub.pid>
 ---@field private sender_count integer
 local Relay = {}
 Relay.__index = Relay
 
-local WEAK = { __mode = "v" }
 local GAP = { events = {}, bytes = 0, has_gap = true }
 
 ---@param quoted_path string  TYPE/NAME as JSON
@@ -45,7 +46,7 @@ local GAP = { events = {}, bytes = 0, has_gap = true }
 function Relay.new(quoted_path)
   return setmetatable({
     prefix = '{"actor":' .. quoted_path .. ",", listeners = {}, by_user = {}, waiting = {}, bytes = 0,
-    senders = {}, older_senders = {}, sender_count = 0, last = setmetatable({}, WEAK),
+    senders = {}, older_senders = {}, sender_count = 0, shelf = kept_states.new_shelf(),
   }, Relay)
 end
 
@@ -92,18 +93,29 @@ function Relay:note_sender(batch)
   return previous
 end
 
---- A copy of the batch that keeps the state only as long as its commit does.
+--- A copy of the batch that keeps the state only as long as its commit does. The copy holds that commit.
 ---@private
 ---@param batch phub.actor.batch
 ---@return phub.gateway.waiting_batch
 function Relay:with_commit(batch)
-  local commit, bytes = self.last.commit, 0
-  if not commit or commit.packed ~= batch.packed then
-    commit = Commit.new(batch.packed)
-    self.last.commit, bytes = commit, commit.bytes
+  local commit = self.last
+  if commit and commit.packed == batch.packed then
+    commit:hold()
+  else
+    commit = Commit.new(self.shelf, batch.packed)
+    self.last = commit
   end
-  return { id = batch.id, events = batch.events, bytes = batch.bytes + bytes, has_gap = batch.has_gap,
+  return { id = batch.id, events = batch.events, bytes = batch.bytes, has_gap = batch.has_gap,
     incarnation = batch.incarnation, commit = commit }
+end
+
+--- Drops the events that wait, and leaves a report of the gap.
+function Relay:drop_waiting()
+  for _, batch in ipairs(self.waiting) do
+    if batch.commit then batch.commit:release() end
+  end
+  self.waiting = { GAP }
+  self.bytes = 0
 end
 
 --- Returns true if the batch has to wait for a read, because the notices of its commit may not have come this way.
@@ -119,7 +131,7 @@ function Relay:receive(batch)
   -- The next process may be heard before this node learns that the previous one's node is lost.
   if previous and previous ~= sender and (batch.task or previous.node ~= sender.node) then self:note_gap() end
   local kept = batch.packed and self:with_commit(batch) or batch --[[@as phub.gateway.waiting_batch]]
-  if self.bytes + kept.bytes > MAX_WAITING_BYTES then self.waiting, self.bytes = { GAP }, 0 end
+  if self.bytes + kept.bytes > MAX_WAITING_BYTES then self:drop_waiting() end
   self.waiting[#self.waiting + 1], self.bytes = kept, self.bytes + kept.bytes
   return previous ~= sender or batch.lacks_notice == true
 end
@@ -147,7 +159,6 @@ function Relay:post_events(batch, serial)
   for i, event in ipairs(list) do
     objects[#objects + 1], bytes = self.prefix .. event.members .. "}", bytes + #self.prefix + events.size(event)
     if not list[i + 1] or list[i + 1].to ~= event.to then
-      if batch.commit then bytes = bytes + batch.commit:charge(event.to) end
       local parcel = { objects = objects, bytes = bytes, serial = serial, incarnation = batch.incarnation,
         commit = batch.commit, texts = {} }
       post(not event.to and self.listeners or self.by_user[event.to], parcel)
@@ -167,6 +178,7 @@ function Relay:release(serial, incarnation)
     local is_current = incarnation and (batch.incarnation or incarnation) == incarnation
     if is_current or batch.commit then self:post_events(batch, serial) end -- a watcher reports what it cannot write
     if is_current and batch.has_gap then post(self.listeners, self:missed(serial)) end
+    if batch.commit then batch.commit:release() end
   end
 end
 

@@ -79,7 +79,7 @@ end
 
 ---@private
 function Watch:drop_events()
-  while self.queue.last > 0 do self.watcher:count_events(-self:pop().bytes) end
+  while self.queue.last > 0 do self.watcher:release(self:pop()) end
 end
 
 ---@private
@@ -174,7 +174,7 @@ function Watch:post(parcel)
     parcel = self.relay:missed(parcel.serial)
   end
   queue[queue.last + 1], queue.last = parcel, queue.last + 1
-  watcher:count_events(parcel.bytes)
+  watcher:retain(parcel)
   watcher:note_due(self)
 end
 
@@ -205,7 +205,7 @@ function Watch:has_events()
   return parcel and parcel.serial <= self.serial or false
 end
 
---- Removes that parcel. The caller has to release its bytes.
+--- Removes that parcel. The caller has to release it.
 ---@return phub.gateway.parcel
 function Watch:take_events() return self:pop() end
 

@@ -18,7 +18,8 @@ local Watch = require "phub.gateway.live.watched_actor"
 local JOIN_MS = 0.2      -- about what a new feed and its first read cost
 local SMALL_BYTES = 4096 -- such an event needs no budget, since a watcher writes one at a time
 local ROOM_POLL_MS = 100 -- while the user's unsent bytes are beyond their budget
-local MAX_EVENT_BYTES = 1 << 20 -- in the queues of one watcher
+local MAX_EVENT_BYTES = 8 << 20  -- in the queues of one watcher, which gets a burst all at once
+local MAX_BLOCKED_BYTES = 1 << 20 -- the same, while a write waits for the client
 local BURST = 64         -- writes of events before other processes run
 
 ---@class phub.gateway.sink  the transport of a watcher
@@ -40,11 +41,23 @@ local BURST = 64         -- writes of events before other processes run
 ---@field private watches table<string, phub.gateway.watch>  by the actor's id or the reader's target
 ---@field private order phub.gateway.watch[]  those with something to write, oldest first, so that a busy actor starves no other
 ---@field private event_bytes integer  of the events that are queued or being written
+---@field private in_progress? phub.gateway.parcel  that is being judged or written
+---@field private is_blocked boolean  a write is in progress
 ---@field private signal? string  is written before the next view
 local Watcher = {}
 Watcher.__index = Watcher
 
 -- ---- writing -------------------------------------------------------------------------------------
+
+---@private
+---@param text string
+---@return boolean
+function Watcher:write(text)
+  self.is_blocked = true
+  local is_written = self.sink:write(text)
+  self.is_blocked = false
+  return is_written
+end
 
 --- Returns nothing if the event is large, and the user has no room for it.
 ---@private
@@ -72,7 +85,7 @@ end
 ---@return boolean
 function Watcher:write_large(text)
   self.lease:add("unsent_bytes", #text)
-  local is_written = self.sink:write(text)
+  local is_written = self:write(text)
   if self.state ~= "closed" then self.lease:add("unsent_bytes", -#text) end
   reclaim.note(#text)
   return is_written
@@ -101,22 +114,30 @@ function Watcher:could_see(watch, commit)
 end
 
 ---@private
+function Watcher:finish_parcel()
+  local parcel = self.in_progress
+  self.in_progress = nil
+  if parcel then self:release(parcel) end
+end
+
+---@private
 ---@param watch phub.gateway.watch
 ---@return boolean
 function Watcher:write_events(watch)
   local writes, has_missed = 0, false
   while writes < BURST and watch:has_events() do
     local parcel = watch:take_events()
+    self.in_progress = parcel
     local sent = watch:judge(parcel, self:could_see(watch, parcel.commit))
     local is_gap = sent ~= nil and sent.bytes == 0
     if is_gap and has_missed then sent = nil elseif sent then has_missed = is_gap end
     for _, text in ipairs(sent and (sent.texts[self.format] or self:texts_of(sent)) or {}) do
       if watch.is_over then break end
-      if core.wall() >= self.expires or not self.sink:write(text) then return false end
+      if core.wall() >= self.expires or not self:write(text) then return false end
       writes = writes + 1
       if writes % BURST == 0 then core.sleep(0) end
     end
-    self:count_events(-parcel.bytes)
+    self:finish_parcel()
   end
   return true
 end
@@ -130,7 +151,7 @@ function Watcher:write_view(watch, event)
   watch.fingerprint = event.fingerprint
   if core.wall() >= self.expires then return false end
   if self.expects_large then return self:write_large(event.text) end
-  return self.sink:write(event.text)
+  return self:write(event.text)
 end
 
 --- Keeps a result beyond its expiry, if the user has room. Otherwise a slow client might miss every rerun too.
@@ -194,7 +215,7 @@ function Watcher:write_all()
     local signal, watch = self.signal, self.order[1]
     if signal then
       self.signal = nil
-      if not self.sink:write(signal) then return false end
+      if not self:write(signal) then return false end
     elseif not watch then
       return true
     elseif not watch.unsent or watch.unsent.state ~= nil then
@@ -245,16 +266,31 @@ end
 ---@return boolean
 function Watcher:has_room_for(bytes)
   local total = self.event_bytes + bytes
-  return total <= SMALL_BYTES or total <= MAX_EVENT_BYTES and self.account:is_within_budget "unsent_bytes"
+  if total <= SMALL_BYTES then return true end
+  local limit = self.is_blocked and MAX_BLOCKED_BYTES or MAX_EVENT_BYTES
+  return total <= limit and self.account:is_within_budget "unsent_bytes"
 end
 
 --- Counts queued events. A negative amount releases them.
+---@private
 ---@param bytes integer
 function Watcher:count_events(bytes)
   local before, after = self.event_bytes, self.event_bytes + bytes
   self.event_bytes = after
   if before <= SMALL_BYTES and after <= SMALL_BYTES or self.state == "closed" then return end
   self.lease:add("unsent_bytes", math.max(after, SMALL_BYTES) - math.max(before, SMALL_BYTES))
+end
+
+---@param parcel phub.gateway.parcel  that has been queued
+function Watcher:retain(parcel)
+  if parcel.commit then parcel.commit:hold() end
+  self:count_events(parcel.bytes)
+end
+
+---@param parcel phub.gateway.parcel  that has been written or dropped
+function Watcher:release(parcel)
+  if parcel.commit then parcel.commit:release() end
+  self:count_events(-parcel.bytes)
 end
 
 function Watcher:close() self.sink:close() end
@@ -281,7 +317,7 @@ function Watcher.new(caller, sink, format, claims)
   local self = setmetatable({
     sink = sink, format = format, user = user, expires = (user and user.exp or math.huge) * 1000.0, state = "idle",
     sub = lease.account:sub(), watches = {}, order = {}, event_bytes = 0, lease = lease, account = lease.account,
-    expects_large = false, claims = claims or grants.claims_of(user),
+    expects_large = false, is_blocked = false, claims = claims or grants.claims_of(user),
   }, Watcher)
   self.lease:add("streams", 1)
   metrics.streams = metrics.streams + 1
@@ -356,6 +392,7 @@ end
 function Watcher:__close()
   self.state, metrics.streams = "closed", metrics.streams - 1
   self.lease:close()
+  self:finish_parcel()
   for _, watch in pairs(self.watches) do watch:leave() end
 end
 
