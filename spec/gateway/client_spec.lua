@@ -1,6 +1,7 @@
 -- extra: needs Node
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
+local size = require "spec.support.size"
 
 describe("the JavaScript client", function()
   after_each(gateway.finish)
@@ -22,6 +23,14 @@ describe("the JavaScript client", function()
     local tests = gateway.javascript("--experimental-websocket", "--expose-gc", "spec/gateway/stores.mjs", node.url,
       tostring(require "spec.support.seed"))
     assert.same({ code = 0 }, tests:wait(gateway.MS), tests.out .. tests.errors)
+  end)
+
+  it("keeps a store's value exactly as long as the user may see it, in random histories", function()
+    local tests = gateway.javascript("spec/gateway/store_model.mjs", tostring(require "spec.support.seed"),
+      tostring(size(10, 200)))
+    assert.same({ code = 0 }, tests:wait(gateway.MS), tests.out .. tests.errors)
+    assert.equal(3, select(2, tests.out:gsub("kept beside", "")), tests.out)
+    assert.equal(5, select(2, tests.out:gsub("removed for", "")), tests.out)
   end)
 
   it("has phub's version", function()

@@ -345,17 +345,17 @@ test("sends other claims before each call, and watches again if a refusal may be
   assert.deepEqual([await socket.take(1), seen], [[{ watch: actor }], []]);
 });
 
-test("shows no view, event or snapshot of earlier claims, but keeps them through a renewal", async (t) => {
+test("shows no further view or event of earlier claims, but goes on through a renewal", async (t) => {
   let token = jwt({ sub: "ann", org: "north" });
   const { client, accept } = scripted(t, { token: () => token }), actor = "a/b", snapshots = [];
-  client.a("b").view.live().subscribe(({ status, value }) => snapshots.push(value ?? status));
+  client.a("b").view.live().subscribe(({ status, value }) => snapshots.push(status === "ready" ? value : [status, value]));
   const [seen] = record(client.a("b")), socket = await accept();
   socket.say({ actor, view: 1 });
   token = jwt({ sub: "ann", org: "north", exp: 1, at_hash: "x" });
   socket.say({ actor, view: 2 });
   token = jwt({ sub: "ann", org: "south" });
   socket.say({ actor, view: "north" }, { actor, event: "north" });
-  assert.deepEqual([seen, snapshots], [[1, 2], ["loading", 1, 2, "loading"]]);
+  assert.deepEqual([seen, snapshots], [[1, 2], [["loading", undefined], 1, 2, ["loading", 2]]]);
   assert.deepEqual(await socket.take(4), [{ watch: actor }, { id: 1, unwatch: actor }, { token }, { watch: actor }]);
   socket.say({ id: 1, result: true }, { ready: true }, { actor, view: 2 });
   assert.deepEqual([seen, snapshots.at(-1)], [[1, 2, 2, "missed"], 2]);
@@ -401,4 +401,28 @@ test("lets a store recover with an unchanged view, and ask again after a refusal
   await second.take(2);
   second.say({ actor, view: 2 });
   assert.deepEqual(seen, ["loading", 1, 401, 1, 404, 2]);
+});
+
+test("keeps an equal value as the same object, and removes an unconfirmed one when the client is closed", async (t) => {
+  let token = jwt({ sub: "ann", org: "north" });
+  const { client, accept } = scripted(t, { token: () => token }), actor = "a/b", store = client.a("b").view.live();
+  store.subscribe(() => {});
+  const socket = await accept();
+  socket.say({ actor, view: [1] });
+  const { value } = store.getSnapshot();
+  token = jwt({ sub: "ann", org: "south" });
+  socket.say({}, { id: 1, result: true }, { ready: true });
+  assert.deepEqual(store.getSnapshot(), { status: "loading", value });
+  socket.say({ actor, view: [1] });
+  assert.ok(store.getSnapshot().status === "ready" && store.getSnapshot().value === value);
+  token = jwt({ sub: "ann", org: "south", role: "guest" });
+  socket.say({});
+  assert.deepEqual(store.getSnapshot(), { status: "loading", value });
+  client.close();
+  assert.deepEqual(store.getSnapshot(), { status: "loading" });
+});
+
+test("gives clients and references no prototype, which Svelte's $state would wrap", (t) => {
+  const { client } = scripted(t);
+  for (const object of [client, client.a("b")]) assert.equal(Object.getPrototypeOf(object), null);
 });

@@ -21,7 +21,10 @@ function jwt(claims) {
 }
 
 function record(store) {
-  const seen = [], stop = store.subscribe(({ status, value, error }) => seen.push(value ?? error?.status ?? status));
+  const seen = [], stop = store.subscribe(({ status, value, error }) => {
+    const isKept = status !== "ready" && value !== undefined;
+    seen.push(isKept ? `${status} with a value` : (value ?? error?.status ?? status));
+  });
   return [seen, stop];
 }
 
@@ -115,8 +118,8 @@ for (const transport of ["http", "socket"]) {
     await until(() => view.length + north.length + south.length === 6);
     claims.org = "south";
     await until(() => view.length + north.length + south.length === 12);
-    assert.deepEqual([view[2], view[3].org], ["loading", "south"]);
-    assert.deepEqual([north, south], [["loading", "ready", "loading", 403], ["loading", 403, "loading", "ready"]]);
+    assert.deepEqual([view[2], view[3].org], ["loading with a value", "south"]);
+    assert.deepEqual([north, south], [["loading", "ready", "loading with a value", 403], ["loading", 403, "loading", "ready"]]);
   });
 
   check(`ends with what requests get, after random steps of seed ${seed}`, async ({ client, notes, admin, claims }) => {
@@ -140,7 +143,7 @@ for (const transport of ["http", "socket"]) {
       for (const { error } of await Promise.all(pending.splice(0))) assert.ok(!error || error.status === 403, error);
       for (const [i, [read, args]] of sources.entries()) {
         const expected = await read(args).catch((error) => error.status), { getSnapshot } = stores[i];
-        await until(() => isDeepStrictEqual(getSnapshot().error?.status ?? getSnapshot().value, expected));
+        await until(() => getSnapshot().status !== "loading" && isDeepStrictEqual(getSnapshot().error?.status ?? getSnapshot().value, expected));
       }
       for (const stop of stops.splice(0, pick([0, Infinity]))) stop();
     }

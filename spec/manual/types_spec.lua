@@ -37,6 +37,8 @@ cart.view.live().subscribe(({ value, error }) => value?.total ?? error?.code)();
 untyped.connect().any("a").thing.live({ a: 1 });
 untyped.connect().any("a").view.live();
 untyped.connect<Actors>().cart("a").read.live();
+if (snapshot.status !== "ready") snapshot.value?.toFixed();
+if (snapshot.status === "error") snapshot.value.toFixed(); // wrong
 snapshot.value.toFixed(); // wrong
 cart.clear.live(); // wrong
 cart.peek.live({ grid: 1 }); // wrong

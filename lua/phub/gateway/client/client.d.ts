@@ -64,10 +64,14 @@ export interface EventHandlers {
   onMissed?: () => void;
 }
 
+/**
+ * The last `value` stays beside the error of an outage, and beside "loading" after the same user's claims have changed.
+ * Any other error, another user, or an outage together with other claims removes it.
+ */
 export type Snapshot<Value> =
-  | { readonly status: "loading"; readonly value?: undefined; readonly error?: undefined }
+  | { readonly status: "loading"; readonly value?: Value; readonly error?: undefined }
   | { readonly status: "ready"; readonly value: Value; readonly error?: undefined }
-  | { readonly status: "error"; readonly value?: undefined; readonly error: PhubError };
+  | { readonly status: "error"; readonly value?: Value; readonly error: PhubError };
 
 /** A store for React's `useSyncExternalStore` and for Svelte. It watches while it has subscribers. */
 export interface Live<Value> {

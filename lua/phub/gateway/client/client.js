@@ -1264,13 +1264,25 @@ class Socket {
 }
 
 const LOADING = Object.freeze({ status: "loading" });
-const failed = (cause) => ({ status: "error", error: cause instanceof PhubError ? cause : noResponse(cause) });
+const asPhubError = (cause) => (cause instanceof PhubError ? cause : noResponse(cause));
 
 // The latest outcome of a watch, with the contracts of React's useSyncExternalStore and of Svelte's stores. The watch
 // follows the subscribers after a microtask, so a remount keeps it, and rendering on a server opens none.
+//
+// A store keeps its last value unless the user may no longer see it:
+//
+//   after            | a confirmed value     | an unconfirmed value
+//   a result         | is replaced           | is replaced
+//   other claims     | becomes unconfirmed   | stays until its deadline
+//   an outage        | stays                 | is removed
+//   both of these    | is removed            | is removed
+//   any other error  | is removed            | is removed
+//   another user     | is removed            | is removed
 class Store {
   snapshot = LOADING;
-  text; // of that snapshot
+  text; // of that snapshot's status and error
+  kept; // `{ value, text }`, if the snapshot has a value
+  deadline; // a timer, while the gateway has not confirmed that value for the current claims
   subscribers = new Set();
   isClosed = false; // from `client.close()` until the next subscriber
   stop; // ends the watch, if there is one
@@ -1286,6 +1298,11 @@ class Store {
 
   constructor(carrier, actor, active) {
     Object.assign(this, { carrier, actor, active });
+  }
+
+  // How long the store waits for its gateway.
+  get patience() {
+    return Math.min(this.carrier.transport.timeout, REPORT_MS);
   }
 
   subscribe(callback) {
@@ -1304,9 +1321,14 @@ class Store {
   }
 
   refresh() {
-    const unsubscribe = this.subscribe(() => {}), { timeout } = this.carrier.transport;
-    const expire = () => this.set(this.failRefreshes(noResponse("the watch has not answered")));
-    const timer = setTimeout(expire, Math.min(timeout, REPORT_MS));
+    const unsubscribe = this.subscribe(() => {});
+    const expire = () => {
+      const refreshes = this.takeRefreshes(), error = noResponse("the watch has not answered");
+      this.fail(error);
+      const snapshot = this.snapshot.status === "error" ? this.snapshot : { status: "error", error };
+      for (const resolve of refreshes) resolve(snapshot);
+    };
+    const timer = setTimeout(expire, this.patience);
     return new Promise((resolve) => this.laterRefreshes.push(resolve)).finally(() => {
       clearTimeout(timer);
       unsubscribe();
@@ -1321,29 +1343,58 @@ class Store {
     if (mustReopen) this.refreshes = this.laterRefreshes.splice(0);
     if (this.actor.length > TARGET_BYTES) {
       const message = `a watched reader's path and query may have ${TARGET_BYTES} bytes`;
-      return this.receive(failed(new PhubError(400, { code: "bad_request", message })));
+      return this.receive(() => this.fail(new PhubError(400, { code: "bad_request", message })));
     }
     this.stop ??= this.carrier.watches.listen(this.actor, {
       isStore: true,
-      onView: (value) => this.receive({ status: "ready", value }),
-      onError: (error) => this.receive(failed(error)),
+      onView: (value) => this.receive(() => this.succeed(value)),
+      onError: (error) => this.receive(() => this.fail(asPhubError(error))),
     });
     if (mustReopen) this.carrier.reopen(this.actor);
   }
 
-  receive(snapshot) {
+  // `apply` makes the snapshot of an outcome of the watch.
+  receive(apply) {
     const refreshes = this.refreshes.splice(0);
-    this.set(snapshot);
-    if (this.snapshot === LOADING) this.laterRefreshes.push(...refreshes); // a subscriber has changed the user
+    apply();
+    if (this.snapshot.status === "loading") this.laterRefreshes.push(...refreshes); // a subscriber has changed the token
     else for (const resolve of refreshes) resolve(this.snapshot);
     if (this.laterRefreshes.length > 0) queueMicrotask(() => this.reconcile());
   }
 
-  set(snapshot) {
-    const text = stringify([snapshot, snapshot.error?.message]);
-    if (text === this.text) return;
+  // An equal value stays the same object, so that nothing which depends on it is rendered again.
+  succeed(value) {
+    const text = stringify(value);
+    this.set({ status: "ready" }, text === this.kept?.text ? this.kept : { value, text });
+  }
+
+  fail(error) {
+    const keepsValue = isTransient(error) && this.deadline === undefined;
+    this.set({ status: "error", error }, keepsValue ? this.kept : undefined);
+  }
+
+  changeClaims() {
+    const mayBeConfirmed = this.kept && this.snapshot.status !== "error" && !this.isClosed;
+    if (!mayBeConfirmed) return this.reset();
+    this.deadline ??= setTimeout(() => this.reset(), this.patience);
+    this.set(LOADING, this.kept);
+  }
+
+  reset() {
+    this.set(LOADING);
+  }
+
+  set(state, kept) {
+    const isUnconfirmed = kept && state === LOADING;
+    if (!isUnconfirmed) {
+      clearTimeout(this.deadline);
+      this.deadline = undefined;
+    }
+    const text = stringify([state, state.error?.message]);
+    if (text === this.text && kept === this.kept) return;
     this.text = text;
-    this.snapshot = snapshot;
+    this.kept = kept;
+    this.snapshot = kept ? { ...state, value: kept.value } : state;
     for (const subscriber of this.subscribers) this.inform(subscriber);
   }
 
@@ -1353,10 +1404,8 @@ class Store {
     notify(subscriber.callback, this.snapshot);
   }
 
-  failRefreshes(error) {
-    const snapshot = failed(error);
-    for (const resolve of [...this.refreshes.splice(0), ...this.laterRefreshes.splice(0)]) resolve(snapshot);
-    return snapshot;
+  takeRefreshes() {
+    return [...this.refreshes.splice(0), ...this.laterRefreshes.splice(0)];
   }
 
   stopWatch() {
@@ -1367,13 +1416,14 @@ class Store {
   release() {
     this.stopWatch();
     this.active.delete(this);
-    this.set(LOADING);
+    this.reset();
   }
 
   close() {
     this.isClosed = true;
     this.stopWatch();
-    this.failRefreshes(noResponse("the client was closed"));
+    for (const resolve of this.takeRefreshes()) resolve({ status: "error", error: noResponse("the client was closed") });
+    if (this.deadline !== undefined) this.reset();
   }
 }
 
@@ -1396,10 +1446,6 @@ class Stores {
     return store.live;
   }
 
-  reset() {
-    for (const store of this.active) store.set(LOADING);
-  }
-
   sweep() {
     for (const [actor, reference] of this.references) if (!reference.deref()) this.references.delete(actor);
     this.sweepAt = 2 * this.references.size;
@@ -1407,9 +1453,10 @@ class Stores {
 }
 
 // Gives `members` a property for every other name. `await` and JSON.stringify must not find one.
+// Without a prototype, Svelte's `$state` leaves the object as it is. Its own proxy would hide those properties.
 function withNames(members, make) {
   const isOrdinary = (name) => typeof name !== "string" || name in members || name === "then" || name === "toJSON";
-  return new Proxy(members, { get: (_, name) => (isOrdinary(name) ? members[name] : make(name)) });
+  return new Proxy(members, { get: (_, name) => (isOrdinary(name) ? members[name] : make(name)), getPrototypeOf: () => null });
 }
 
 function segment(name) {
@@ -1463,11 +1510,11 @@ export function connect(urls = defaultUrl(), options = {}) {
   const carrier = socket ?? new Streams(transport), { watches } = carrier, stores = new Stores(carrier);
   transport.login.onClaims = () => {
     carrier.changeClaims();
-    stores.reset();
+    for (const store of stores.active) store.changeClaims();
   };
   transport.login.onChange = () => {
     carrier.changeUser();
-    stores.reset();
+    for (const store of stores.active) store.reset();
   };
 
   function actor(type, name) {
