@@ -137,6 +137,16 @@ function Network:heal()
   self.cuts, self.isolated = {}, {}
 end
 
+--- Packets of more than so many bytes vanish on their way to and from the host.
+function Network:lose_large_packets(i, bytes)
+  for other, host in ipairs(self.hosts) do
+    local from = other == i and "iifname eth0" or "ip saddr 10.77.0." .. i
+    run(host, ([[
+      ip link set eth0 gso_max_segs 1
+      nft "add rule inet cut in %s meta length gt %d drop"]]):format(from, bytes))
+  end
+end
+
 function Network:down(i) run(self.hosts[i], "ip link set eth0 down") end
 
 function Network:up(i) run(self.hosts[i], "ip link set eth0 up") end

@@ -42,6 +42,7 @@ static int start_connect(ph_conn *c, const struct addrinfo *ai) {
     if (errno == EMFILE || errno == ENFILE) ph__tcp_limit(c->tcp);
     return ph__addr_errno(errno);
   }
+  ph__limit_segments(c->tcp, fd, ai->ai_addr);
   if (connect(fd, ai->ai_addr, ai->ai_addrlen) < 0 && errno != EINPROGRESS && errno != EINTR) {
     int err = ph__addr_errno(errno);
     close(fd);

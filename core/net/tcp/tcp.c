@@ -428,6 +428,7 @@ static int op_listen(ph_transport *tr, const char *address, char *bound, size_t 
     close(fd);
     return err;
   }
+  ph__limit_segments(t, fd, (struct sockaddr *)&ss);
   err = sock_new(t, fd, &t->listener);
   if (err < 0) return err;
   if (t->spare < 0) t->spare = open_spare();

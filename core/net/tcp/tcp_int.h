@@ -230,6 +230,7 @@ struct ph__tcp {
   ph__sock *listener;
   int spare;         /* given up to accept and close one connection at the limit of files */
   bool limit_logged; /* the limit of open files was logged */
+  int max_segment;   /* bytes; 0: as the system chooses */
   ph_timer relisten; /* takes up accepting again; always in the heap */
   ph_list jobs;      /* names being resolved, in order of asking */
   int resolving;     /* threads at it */
@@ -271,6 +272,11 @@ void ph__resend_init(int fd);
 void ph__resend_write(ph_conn *c); /* it is about to be written to */
 void ph__resend_read(ph_conn *c);  /* something has come */
 void ph__resend_look(ph_conn *c);  /* the timer of a watched connection has fired */
+
+/* ---- segment_size.c ---- */
+
+/* For a socket that listens at the address, or is about to connect to it. */
+void ph__limit_segments(const ph__tcp *t, int fd, const struct sockaddr *address);
 
 /* ---- dial.c ---- */
 

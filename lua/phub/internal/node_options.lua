@@ -18,6 +18,7 @@ local schema = require "phub.internal.schema"
 ---@field unyieldable_timeout? number  ms of CPU time that a process may run where it cannot give way, default 4000
 ---@field max_message? integer  bytes, default 64 MiB
 ---@field max_queue? integer  bytes that may wait to be sent to one node, default 256 MiB, at least 2 * max_message
+---@field max_segment? integer  bytes of a TCP segment between hosts, default 1220
 ---@field max_key_memory? integer  bytes of idempotency keys, beyond which new ones get `busy`; default: no limit
 ---@field max_unproven? integer  connections that have not proven the cookie yet, default 64
 ---@field handshake_timeout? number  ms that such a one has, default 5000
@@ -46,10 +47,12 @@ local DEFAULTS = {
   max_queue = 256 * 1024 * 1024, max_unproven = 64, handshake_timeout = 5000,
   join_wait = 2000, shutdown_timeout = 5000, exit_when_replaced = false,
   offload_threads = 4,
+  max_segment = 1220, -- with its headers, the largest packet that every path of IPv6 must carry
 }
 
 local MAX_NAME, MAX_COOKIE, MAX_COOKIES, MAX_ADDRESS = 255, 1024, 8, 280
 local MAX_MESSAGE, MAX_QUEUE, MAX_UNPROVEN = 1 << 30, 1 << 40, 1 << 16
+local MIN_SEGMENT, MAX_SEGMENT = 536, 32767
 local MAX_THREADS = 1024
 local MAX_KEY_MEMORY = 1 << 50
 local BEATS_A_TIMEOUT = 8 -- with four, one late heartbeat can cost a lease
@@ -235,6 +238,7 @@ local CHECKS = {
   max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = ms,
   join_wait = wait, shutdown_timeout = ms, exit_when_replaced = boolean,
   offload_threads = integer(1, MAX_THREADS), max_key_memory = integer(1024, MAX_KEY_MEMORY),
+  max_segment = integer(MIN_SEGMENT, MAX_SEGMENT),
   tls = tls, status = status, zone = zone,
 }
 

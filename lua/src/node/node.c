@@ -104,6 +104,7 @@ static int node_start(lua_State *L) {
   if (failed) return failed;
   const char *zone = field_text(L, "zone", &n);
   ph_node_set_zone(ctx->node, zone, n);
+  ph_loop_max_segment(ph_rt_loop(ctx->rt), (int)field_size(L, "max_segment"));
   int rc = ph_rt_start(ctx->rt, &c);
   if (rc == PH_EIO || rc == PH_EINUSE || rc == PH_EUNREACHABLE || rc == PH_ENOTFOUND)
     return lph_error(L, rc, "cannot listen on %s: %s", c.listen, ph_err_text(rc));

@@ -7,6 +7,7 @@ local ADDRESSES = { "listen", "advertise", "status", "http" }
 local TIMEOUT = "heartbeat-timeout"
 local KEY_MEMORY, MIB = "max-key-memory", 1024 * 1024
 local THREADS = "offload-threads"
+local SEGMENT = "max-segment"
 
 ---@class phub.command.launcher  the part in which `phub serve` differs from `phub run`
 ---@field name string  of the command
@@ -57,6 +58,7 @@ local function run_one(given, program)
     exit_when_replaced = true, zone = given.zone,
     max_key_memory = given[KEY_MEMORY] and math.tointeger(given[KEY_MEMORY] * MIB),
     offload_threads = math.tointeger(tonumber(given[THREADS])),
+    max_segment = math.tointeger(tonumber(given[SEGMENT])),
     status = given.status and { listen = given.status, token = secrets.status_token },
   }
   if not ok then return command.misused(tostring(err)) end
@@ -103,6 +105,7 @@ local function spec_of(given, i, names, env, launcher)
   add_option(words, TIMEOUT, given[TIMEOUT])
   add_option(words, KEY_MEMORY, given[KEY_MEMORY])
   add_option(words, THREADS, given[THREADS])
+  add_option(words, SEGMENT, given[SEGMENT])
   for _, where in ipairs(given.join or {}) do add_option(words, "join", where) end
   for other, name in ipairs(names) do
     local address = port_after(given.advertise or given.listen, other)
@@ -185,6 +188,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     zone = { value = "NAME", help = "what fails together with this node, such as its host (default: PHUB_ZONE)" },
     [KEY_MEMORY] = { value = "MIB", help = "refuse new idempotency keys while a node has this many MiB of them" },
     [THREADS] = { value = "COUNT", help = "how many calls of process.offload may run at once (default: 4)" },
+    [SEGMENT] = { value = "BYTES", help = "the size of TCP segments between hosts (default: 1220)" },
     n = { value = "COUNT", help = "the number of nodes to run, typically one per core" },
   },
   this_program = this_program,
@@ -202,6 +206,10 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     local threads = math.tointeger(tonumber(given[THREADS] or 1))
     if not threads or threads < 1 or threads > 1024 then
       return command.misused "--offload-threads: a number from 1 to 1024 expected"
+    end
+    local segment = math.tointeger(tonumber(given[SEGMENT] or 536))
+    if not segment or segment < 536 or segment > 32767 then
+      return command.misused "--max-segment: a number of bytes from 536 to 32767 expected"
     end
     local zone, err = require "phub.internal.node_options".read_zone(given.zone)
     if err then return command.misused(err.message) end
