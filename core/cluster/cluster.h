@@ -103,6 +103,10 @@ int ph_cluster_command(ph_cluster *c, uint32_t type, uint64_t a, uint64_t b, con
                        size_t n);
 /* Is a node of that name a member, or remembered as lost? */
 bool ph_cluster_has_heard_of(ph_cluster *c, const char *name, size_t n);
+/* Do two nodes have a direct link, as far as this node knows? Either may be this node. */
+bool ph_cluster_are_linked(ph_cluster *c, const char *a, const char *b);
+/* Have others had to pass on the messages for this member for a while? */
+bool ph_cluster_is_relayed(ph_cluster *c, const char *name);
 /* Is `target` the name or the advertised address of that node, or a target of JOIN at which that
  * node was the last to answer? */
 bool ph_cluster_is_at(ph_cluster *c, const char *target, const char *name, size_t n);

@@ -36,6 +36,18 @@ static void tell(ph__node *node) {
   if (node->apart_due) ph__want(c, node->apart_due);
 }
 
+bool ph_cluster_is_relayed(ph_cluster *c, const char *name) {
+  const ph__node *node = ph__node_find(c, name, strlen(name));
+  return node && apart(node) && node->apart_due == PH_NEVER;
+}
+
+bool ph_cluster_are_linked(ph_cluster *c, const char *a, const char *b) {
+  const ph__node *x = ph__node_find(c, a, strlen(a)), *y = ph__node_find(c, b, strlen(b));
+  if (strcmp(a, c->name) == 0) return y && y->link;
+  if (strcmp(b, c->name) == 0) return x && x->link;
+  return x && y && ph__edge(x, y) && ph__edge(y, x);
+}
+
 /* Without memory for a target the next scan tries again. */
 static void dial(ph__node *node) {
   ph_cluster *c = node->c;

@@ -71,6 +71,12 @@ uint32_t ph_hub_founders_needed(const ph_hub *h) {
   return ph__lacks_founders(h) ? h->cfg.founding_size : 0;
 }
 
+size_t ph_hub_quorum(const ph_hub *h) {
+  if (ph__observes(h)) return 0;
+  size_t voters = ph__roster_size(h), majority = voters ? voters / 2 + 1 : 0;
+  return majority > ph__quorum_size(h) ? majority : ph__quorum_size(h);
+}
+
 bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member) {
   const ph_member *m = member == h->self.node ? &h->self : ph__member(h, member);
   return m && ph__drained(m);

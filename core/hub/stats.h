@@ -71,6 +71,8 @@ const ph_nodeent *ph_hub_next_foreign(ph_hub *h, const ph_nodeent *prev);
 const ph_nodeent *ph_hub_next_outdated(ph_hub *h, const ph_nodeent *prev);
 /* ph_hub_config.founding_size while there is no cluster and too few members for one; else 0. */
 uint32_t ph_hub_founders_needed(const ph_hub *h);
+/* How many members this node must reach, itself included; 0: it needs no quorum. */
+size_t ph_hub_quorum(const ph_hub *h);
 bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member);
 /* The next node that has a vote under majority_quorum and does not run the hub in view, in no
  * order. `it` begins as 0. False: there is no other. */

@@ -28,6 +28,7 @@ local metrics = {}
 ---@field local_children integer
 ---@field nodes integer
 ---@field missing_nodes integer
+---@field quorum integer  how many members this node must reach, itself included; 0: it needs no quorum
 ---@field drained_nodes string[]
 ---@field drained boolean
 ---@field partitioned boolean

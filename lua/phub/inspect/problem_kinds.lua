@@ -9,6 +9,7 @@ local existence = require "phub.hub.existence"
 local groups = require "phub.inspect.groups"
 local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
+local link_problems = require "phub.inspect.link_problems"
 local readiness = require "phub.hub.readiness"
 local resources = require "phub.inspect.resources"
 local sorted_keys = require "phub.internal.sorted_keys"
@@ -278,6 +279,8 @@ return {
       if n > 0 then report { text = counted(n, "state has", "states have") .. " only one copy", count = n } end
     end,
   },
+  link_problems.broken_link,
+  link_problems.relayed_link,
   transfers.no_cache_space,
   transfers.copying,
   zone_problems.zone_repair,

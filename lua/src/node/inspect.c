@@ -71,6 +71,19 @@ static int node_remembers(lua_State *L) {
   return 1;
 }
 
+/* nodes_are_linked(name, name) -> boolean */
+static int nodes_are_linked(lua_State *L) {
+  const char *a = luaL_checkstring(L, 1), *b = luaL_checkstring(L, 2);
+  lua_pushboolean(L, ph_rt_are_linked(lph_get(L)->rt, a, b));
+  return 1;
+}
+
+/* node_is_relayed(name) -> boolean */
+static int node_is_relayed(lua_State *L) {
+  lua_pushboolean(L, ph_rt_is_relayed(lph_get(L)->rt, luaL_checkstring(L, 1)));
+  return 1;
+}
+
 /* ---- A hub ----------------------------------------------------------------------------------- */
 
 static void set_flag(lua_State *L, const char *key, bool value) {
@@ -146,6 +159,7 @@ static void append_name(lua_State *L, const char *name, size_t n) {
 static void set_cluster(lua_State *L, ph_hub *h) {
   ph_index_iter it = {0};
   uint64_t members = 0;
+  set(L, "quorum", ph_hub_quorum(h));
   set(L, "single_copy_states", ph_hub_single_copies(h));
   set_flag(L, "isolated", ph_hub_is_isolated(h));
   set_flag(L, "refused", ph_hub_readiness(h) == PH_REFUSED);
@@ -252,6 +266,8 @@ static int pending_call(lua_State *L) {
 const luaL_Reg lph_inspect_functions[] = {{"counters", counters},
                                           {"tallies", tallies},
                                           {"node_remembers", node_remembers},
+                                          {"nodes_are_linked", nodes_are_linked},
+                                          {"node_is_relayed", node_is_relayed},
                                           {"hub_stats", hub_stats},
                                           {"hub_is_joining", hub_is_joining},
                                           {"hub_readiness", hub_readiness},
