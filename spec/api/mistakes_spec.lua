@@ -140,6 +140,10 @@ describe("a server's module is checked", function()
     local function init() return "ok", { n = 0 } end --!
     gen_server.call(server { init = init, handle_call = function(state) return state.n + 1 end }, 1)]])
 
+  warns("for noreply as a state", "the state of this server is gen_server.noreply", [[
+    local function init() return gen_server.noreply end --!
+    gen_server.call(server { init = init, handle_call = function(s) return s.n end }, 1)]])
+
   it("but not blamed for an error that has another cause", function()
     local _, lines = run(PROGRAM:format [[
       local function handle_call(state, message) return message.a.b end

@@ -124,6 +124,7 @@ end
 ---@return boolean
 local function is_cause(module, state, err)
   if not err:find "attempt to" and not err:find "bad argument" then return false end
+  if state == core.noreply then return true end
   if type(state) == "table" then return IS_TAG[rawget(state, 1)] and rawlen(state) <= 3 and err:find "nil" ~= nil end
   local has_read_field = err:find("nil value (field '", 1, true) or err:find("got nil", 1, true)
   return type(state) == "string" and has_read_field ~= nil or names_state(module, err)
