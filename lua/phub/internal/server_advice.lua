@@ -44,6 +44,16 @@ local function is_first(seen, module)
   return program.has_function(init)
 end
 
+-- A misspelt name keeps its beginning or its end. That spares most comparisons, which are slow.
+---@param name string
+---@param callback string
+---@return boolean
+local function resembles(name, callback)
+  local lower = name:lower()
+  local is_near = lower:sub(1, 3) == callback:sub(1, 3) or lower:sub(-3) == callback:sub(-3)
+  return is_near and spelling.closest(name, { [callback] = true }) ~= nil
+end
+
 ---@param module table
 ---@param callback string  which the module lacks
 ---@return string?  the name of a function that was probably meant to be it
@@ -51,7 +61,7 @@ local function misspelling_of(module, callback)
   local found
   for name, fn in core.unordered_next, module do
     local is_candidate = type(name) == "string" and not PARAMETERS[name] and not IS_WORD[name]
-    if is_candidate and program.has_function(fn) and spelling.closest(name, { [callback] = true }) then
+    if is_candidate and resembles(name, callback) and program.has_function(fn) then
       found = found and found < name and found or name
     end
   end
