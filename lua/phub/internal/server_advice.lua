@@ -44,11 +44,12 @@ local function is_first(seen, module)
   return program.has_function(init)
 end
 
--- A misspelt name keeps its beginning or its end. That spares most comparisons, which are slow.
+-- A misspelt name keeps its beginning or its end, and about its length. That spares most comparisons, which are slow.
 ---@param name string
 ---@param callback string
 ---@return boolean
 local function resembles(name, callback)
+  if #name < #callback - #callback // 4 or #name > #callback + #callback // 4 then return false end
   local lower = name:lower()
   local is_near = lower:sub(1, 3) == callback:sub(1, 3) or lower:sub(-3) == callback:sub(-3)
   return is_near and spelling.closest(name, { [callback] = true }) ~= nil
@@ -73,6 +74,7 @@ end
 local function check_parameters(name, fn)
   local expected = PARAMETERS[name]
   local first, second, third = debug.getlocal(fn, 1), debug.getlocal(fn, 2), debug.getlocal(fn, 3)
+  if first ~= "self" and second ~= "state" and third ~= "state" then return end
   local signature = ("%s(%s)"):format(name, table.concat(expected, ", "))
   local has_extra = debug.getinfo(fn, "u").nparams > #expected
   if first == "self" and (second == "state" or has_extra) then
