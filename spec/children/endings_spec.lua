@@ -11,6 +11,7 @@ local function setup(migration, handover, replicas)
   local server = {}
   function server.init(how)
     process.trap_exit(how.traps == true)
+    if how.opens then process.sleep(how.opens) end
     return how
   end
   function server.handle_info(how)
@@ -187,6 +188,25 @@ it("a child that obeys the hub's first signal is restarted, although it leaves a
     assert.equal(other.name, other:run(node_of_job), kind)
   end
 end)
+
+for _, handover in ipairs { false, true } do
+  it(("a kill of either hub during a hot_swap removes no child, with handover = %s"):format(handover), function()
+    local cluster <close> = new_cluster("hot_swap", handover)
+    start(cluster, { kind = "server", restart = "temporary", how = { traps = true, opens = 30, closes = 200 } })
+    for moment = 5, 155, 10 do
+      for _, kills_home in ipairs { false, true } do
+        local home, other = cluster[1], cluster[2]
+        if home:run(node_of_job) ~= home.name then home, other = other, home end
+        home:run(function(to) phub.process.spawn(phub.migrate_child, "h", "job", to) end, other.name)
+        cluster:sleep(moment)
+        local victim = kills_home and home or other
+        victim:run(function() phub.process.kill(_G.hub.pid, "kill") end)
+        cluster:sleep(10000)
+        assert(home:run(node_of_job), ("lost at %d ms, kills_home = %s"):format(moment, kills_home))
+      end
+    end
+  end)
+end
 
 it("a supervisor gets requests throughout a hot_swap", function()
   local cluster <close> = new_cluster("hot_swap", false)

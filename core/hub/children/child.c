@@ -454,6 +454,7 @@ static ph_child *answered(ph_hub *h, uint64_t token) {
 void ph_hub_lacks(ph_hub *h, uint64_t token, int err, const char *why) {
   ph_child *c = answered(h, token);
   if (!c) return;
+  ph__instance_started(c);
   bool wanted = c->then != PH_THEN_NONE;
   ph_bytes *reason = reason_of(h, err);
   if (wanted) ph__event_started(c, reason);
@@ -471,6 +472,7 @@ void ph_hub_lacks(ph_hub *h, uint64_t token, int err, const char *why) {
 }
 
 static void not_started(ph_hub *h, ph_child *c, ph_bytes *why) {
+  ph__instance_started(c);
   if (c->then == PH_THEN_NONE) {
     given_up(h, c);
     return;
@@ -507,6 +509,7 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
   if (!c || !fits) return;
   c->proc = p;
   ph_adopt(p, &supervisor, c);
+  ph__instance_started(c);
   if (c->extra) ph_timer_stop(&h->sys->timers, &c->extra->timer);
   p->saves = c->spec->durable;
   p->exactly_once = c->spec->exactly_once;
@@ -854,8 +857,7 @@ static ph_run hub_run(ph_sys *s, ph_proc *p) {
 }
 
 static void tell_all(const ph_list *children, ph_bytes *reason) {
-  PH_EACH(ph_child, c, children, list)
-    if (c->proc) ph__instance_loses_parent(c, reason);
+  PH_EACH(ph_child, c, children, list) ph__instance_loses_parent(c, reason);
 }
 
 static void hub_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {

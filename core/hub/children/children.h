@@ -37,6 +37,7 @@ typedef enum ph_child_then {
 /* What would the exit of its process mean? See ending.c. */
 typedef enum ph_instance_stage {
   PH_INSTANCE_NONE,       /* nothing: no process speaks for the child */
+  PH_INSTANCE_DISMISSED,  /* the same, and the process has the hub's signal if it comes to run */
   PH_INSTANCE_RUNS,       /* `restart` decides */
   PH_INSTANCE_SIGNALLED,  /* the same, until the process has read the hub's signal */
   PH_INSTANCE_TERMINATES, /* it has begun to end for good; an error may still change the reason */
@@ -182,6 +183,7 @@ void ph__child_signal(ph_hub *h, ph_child *c);  /* STOPPING: its process is to e
 void ph__child_timer(ph_child *c, uint64_t ms); /* without memory it fires at once */
 
 /* ---- ending.c */
+void ph__instance_started(ph_child *c); /* its start function has answered, or has failed */
 void ph__instance_runs(ph_child *c);
 /* The two exit signals that a hub sends to an instance. PH_ENOMEM */
 int ph__instance_signal(ph_child *c, ph_bytes *reason) PH_MUST_CHECK;

@@ -9,9 +9,10 @@
 #define TO(name) (1u << PH_INSTANCE_##name)
 
 static const unsigned transitions[] = {
-    [PH_INSTANCE_NONE] = TO(RUNS) | TO(COMMITS_END),
+    [PH_INSTANCE_NONE] = TO(DISMISSED) | TO(RUNS) | TO(COMMITS_END),
+    [PH_INSTANCE_DISMISSED] = TO(NONE) | TO(SIGNALLED) | TO(COMMITS_END),
     [PH_INSTANCE_RUNS] = TO(NONE) | TO(SIGNALLED) | TO(TERMINATES) | TO(COMMITS_END),
-    [PH_INSTANCE_SIGNALLED] = TO(NONE) | TO(HURRIED) | TO(COMMITS_END),
+    [PH_INSTANCE_SIGNALLED] = TO(NONE) | TO(DISMISSED) | TO(HURRIED) | TO(COMMITS_END),
     [PH_INSTANCE_TERMINATES] = TO(NONE) | TO(HURRIED) | TO(COMMITS_END),
     [PH_INSTANCE_HURRIED] = TO(NONE) | TO(COMMITS_END),
     [PH_INSTANCE_COMMITS_END] = TO(NONE),
@@ -25,8 +26,14 @@ static void enter(ph_child *c, ph_instance_stage stage) {
 
 /* ---- Events */
 
+/* A process that is linked to the hub's present process has had no signal from an earlier one. */
+void ph__instance_started(ph_child *c) {
+  if (!c->proc || c->proc->tied) enter(c, PH_INSTANCE_NONE);
+}
+
 void ph__instance_runs(ph_child *c) {
   if (c->stage == PH_INSTANCE_NONE) enter(c, PH_INSTANCE_RUNS);
+  if (c->stage == PH_INSTANCE_DISMISSED) enter(c, PH_INSTANCE_SIGNALLED);
 }
 
 /* Only the hub's first signal counts. An instance that obeys it may leave later ones unread, and a
@@ -38,8 +45,8 @@ static ph_msg **begin_signal(ph_child *c) {
   if (c->proc->killed) return NULL; /* its exit has another cause */
   if (c->stage == PH_INSTANCE_TERMINATES) enter(c, PH_INSTANCE_HURRIED);
   if (c->stage == PH_INSTANCE_SIGNALLED && PH_BROKEN(FIRST_SIGNAL)) return c->proc->mailbox.tail;
-  if (c->stage != PH_INSTANCE_RUNS) return NULL;
-  enter(c, PH_INSTANCE_SIGNALLED);
+  if (c->stage != PH_INSTANCE_RUNS && c->stage != PH_INSTANCE_NONE) return NULL;
+  enter(c, c->stage == PH_INSTANCE_RUNS ? PH_INSTANCE_SIGNALLED : PH_INSTANCE_DISMISSED);
   return c->proc->mailbox.tail;
 }
 
@@ -54,15 +61,18 @@ int ph__instance_signal(ph_child *c, ph_bytes *reason) {
   return err;
 }
 
+/* A process whose start function has yet to return gets the signal through its link. */
 void ph__instance_loses_parent(ph_child *c, ph_bytes *reason) {
-  if (!c->proc->tied) return;
+  if (c->state == PH_CH_STARTING && !c->proc) enter(c, PH_INSTANCE_DISMISSED);
+  if (!c->proc || !c->proc->tied) return;
   ph_msg **at = begin_signal(c);
   ph_parent_ended(c->proc, reason);
   mark_signal(at);
 }
 
 void ph__instance_handed_over(ph_child *c) {
-  if (!PH_BROKEN(HANDED_OVER)) enter(c, PH_INSTANCE_NONE);
+  if (PH_BROKEN(HANDED_OVER) || c->stage == PH_INSTANCE_DISMISSED) return;
+  enter(c, c->stage == PH_INSTANCE_SIGNALLED ? PH_INSTANCE_DISMISSED : PH_INSTANCE_NONE);
 }
 
 void ph__instance_commits_end(ph_child *c) {
@@ -77,7 +87,8 @@ static bool has_unread_signal(const ph_child *c) {
 
 /* True if the instance ends of its own accord, and is not to be restarted for this reason. */
 static bool is_own_end(const ph_child *c, const ph_bytes *reason) {
-  if (c->stage == PH_INSTANCE_NONE || ph__restarts(c->spec, reason)) return false;
+  bool speaks_for_child = c->stage != PH_INSTANCE_NONE && c->stage != PH_INSTANCE_DISMISSED;
+  if (!speaks_for_child || ph__restarts(c->spec, reason)) return false;
   if (c->stage != PH_INSTANCE_SIGNALLED || PH_BROKEN(OBEYS)) return true;
   return !c->proc->killed && has_unread_signal(c);
 }
