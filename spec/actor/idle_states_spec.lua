@@ -14,13 +14,15 @@ local testing = require "phub.testing"
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or size(1, 20)
 local FIRST = require "spec.support.seed"
 local NODES, ROUNDS, SLEEP_MS, ID = 3, 3, 100000, "cart:a"
+local MIGRATED = 100 -- what each version adds to the count
 
 local function serve(storage, version)
   local items = {}
   for i = 1, 20 do items[i] = { article = i } end
   local Cart = actor("cart", {
     state = { visits = 0, items = items }, defaults = { coupons = {} }, rows = { log = {} }, reads = { "count" },
-    history = 5, sleep_after = SLEEP_MS, state_version = version, migrate_state = function(saved) return saved end,
+    history = 5, sleep_after = SLEEP_MS, state_version = version,
+    migrate_state = function(saved, from) saved.visits = saved.visits + MIGRATED * (version - from) end,
   })
   function Cart:count() return self.visits + #self.coupons + actor.rows "log":count() end
   function Cart:visit()
@@ -99,7 +101,7 @@ local EVENTS = {
   function(c, deploy)
     deploy.version = deploy.version + 1
     for i = 1, NODES do restart(c[i]) end
-    return 0
+    return MIGRATED
   end,
 }
 

@@ -71,10 +71,12 @@ end
 ---@param options phub.actor.send_options|phub.actor.call_options  that are valid
 ---@return any
 ---@return phub.error?
+---@return true? is_json  only for a message with `takes_json`
 function calls.call(def, spec, message, options)
   local reply, err = transmit(def, spec, message, options)
   if not reply then return nil, err end
   if reply.reason ~= nil then return nil, messages.refusal(def, message[1], reply) end
+  if reply.is_json then return reply[1], nil, true end
   return reply[1]
 end
 

@@ -44,13 +44,19 @@ local function failure_of(reader, message, reason)
   return outcome
 end
 
+-- A gateway would unpack a table only to write it as JSON. A large one is left to it, where users take turns at that.
+local function pack_as_json(result)
+  local text = type(result) == "table" and core.json_encode_small(result)
+  return text and core.once_pack({ text, is_json = true }, "reply")
+end
+
 local function call_method(reader, data, message)
   local def = reader.def
   local self = data or states.adopt(def, core.copy(def.state))
   local reply, drops_reason = messages.reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
   if drops_reason then mistakes.warn_of_false(def, message[1]) end
   if reader.call then reader.call.reply = reply end
-  return once.pack(reply, "reply")
+  return message.takes_json and pack_as_json(reply[1]) or once.pack(reply, "reply")
 end
 
 entry_points[call_method] = function(reader, _, message) return ("reader %s.%s"):format(reader.def.name, message[1]) end

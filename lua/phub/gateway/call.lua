@@ -26,6 +26,7 @@ local call = {
 ---@field key_seconds? number
 ---@field trace? phub.trace.context
 ---@field has_tables? boolean  among the arguments
+---@field is_json? true  the result is its JSON text already
 
 local MAX_KEY = 128
 local KEY_SECONDS = 24 * 3600
@@ -97,8 +98,9 @@ local function send(timeout, lease, wanted, message)
   wanted.timeout = timeout
   local denial, key = admission.begin_call(lease, wanted, spec.id)
   if denial then return nil, denial end
-  local result, err = calls.call(def, spec, message, wanted)
+  local result, err, is_json = calls.call(def, spec, message, wanted)
   if not err then
+    if is_json then wanted.is_json = true end
     admission.end_call(lease, wanted, key, result, 200)
     return result
   end
@@ -140,7 +142,8 @@ local function check_with_state(caller, wanted)
   return denial
 end
 
---- Returns the method's result, which may be nil or false. What the call has held stays in the caller's lease.
+--- Returns the method's result, which may be nil or false, or its JSON text if `wanted.is_json` is set afterwards. What the
+--- call has held stays in the caller's lease.
 ---@param caller phub.gateway.caller  whose request has been admitted
 ---@param wanted phub.gateway.call
 ---@return any, phub.gateway.failure?
@@ -170,8 +173,9 @@ function call.run(caller, wanted)
     wanted.origin = FROM_BACKEND
   end
 
-  if plan.is_reader then return admission.run_read(lease, wanted.timeout, send, lease, wanted, message) end
-  return send(wanted.timeout, lease, wanted, message)
+  if not plan.is_reader then return send(wanted.timeout, lease, wanted, message) end
+  message.takes_json = true
+  return admission.run_read(lease, wanted.timeout, send, lease, wanted, message)
 end
 
 return call

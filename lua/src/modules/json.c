@@ -281,6 +281,13 @@ static int encode_public(lua_State *L) {
   return push_text(L, true);
 }
 
+/* encode_small(value) -> the text that encode_public would write for a copy of the value from a
+ * reply; nothing unless the value is small, plain data that JSON can hold */
+static int encode_small(lua_State *L) {
+  lua_settop(L, 1);
+  return lph_json_write(lph_get(L), L, &(lph_json_writing){.is_small_data = true}) ? 0 : 1;
+}
+
 /* old_text(text) -> what 0.3.0 has written for the value that `encode` writes as this text; nothing
  * if it is no JSON or has no floats */
 static int old_text(lua_State *L) {
@@ -298,6 +305,7 @@ static int is_object(lua_State *L) {
 static const luaL_Reg functions[] = {{"json_decode", decode},
                                      {"json_encode", encode},
                                      {"json_encode_public", encode_public},
+                                     {"json_encode_small", encode_small},
                                      {"json_is_object", is_object},
                                      {"json_old_text", old_text},
                                      {NULL, NULL}};

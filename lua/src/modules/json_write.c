@@ -18,6 +18,8 @@ enum {
   MAX_BYTES = 256 << 20, /* tables that are shared would multiply without a limit */
   VALUE_BYTES = 64,      /* what each value counts against that, besides a string's bytes */
   FEW_MEMBERS = 16,
+  SMALL_DEPTH = PH_MAX_DEPTH - 1, /* a reply is one more level */
+  SMALL_BYTES = 256 << 10,
 };
 
 typedef struct writer {
@@ -26,7 +28,7 @@ typedef struct writer {
   lph_json_writing *writing;
   ph_buf *out;
   ph_buf members; /* of the objects that are open */
-  size_t bytes;
+  size_t bytes, max_bytes;
   int err;
 } writer;
 
@@ -144,7 +146,7 @@ static bool put_name(writer *w, int idx, member *m) {
   } else {
     return refuse(w, PH_ENOTSERIAL, "a key that is neither a string nor an integer");
   }
-  if ((w->bytes += n) > MAX_BYTES) return refuse(w, PH_ETOOLARGE, "too large for JSON");
+  if ((w->bytes += n) > w->max_bytes) return refuse(w, PH_ETOOLARGE, "too large for JSON");
   m->length = (uint32_t)n;
   return put_string(w, name, n, "a key that is not UTF-8");
 }
@@ -280,11 +282,17 @@ static bool put_end(writer *w, const char *bracket) {
   return put(w, bracket, 1);
 }
 
+static bool is_data(int kind) {
+  return kind == LPH_KIND_PLAIN || kind == LPH_KIND_JSON_OBJECT || kind == LPH_KIND_JSON_DECODED;
+}
+
 static bool put_table(writer *w, int idx, int depth) {
   if (depth == MAX_DEPTH)
     return refuse(w, PH_ENOTSERIAL, "nested deeper than 128 levels, or in a cycle");
   if (!lua_checkstack(w->L, 12)) return refuse(w, PH_ENOMEM, NULL);
   int kind = lph_table_kind(w->ctx, w->L, idx);
+  if (w->writing->is_small_data && (depth == SMALL_DEPTH || !is_data(kind)))
+    return refuse(w, PH_ENOTSERIAL, "no plain data");
   if (is_array(w->ctx, w->L, idx, kind))
     return put(w, "[", 1) && put_elements(w, idx, depth + 1) && put_end(w, "]");
   return put(w, "{", 1) && put_members(w, idx, kind, depth + 1) && put_end(w, "}");
@@ -296,7 +304,7 @@ static bool put_value(writer *w, int idx, int depth) {
   int type = lua_type(L, idx);
   size_t n = 0;
   const char *text = type == LUA_TSTRING ? lua_tolstring(L, idx, &n) : NULL;
-  if ((w->bytes += VALUE_BYTES + n) > MAX_BYTES)
+  if ((w->bytes += VALUE_BYTES + n) > w->max_bytes)
     return refuse(w, PH_ETOOLARGE, "too large for JSON");
   if (text) return put_string(w, text, n, "a string that is not UTF-8");
   if (type == LUA_TNUMBER) return put_number(w, idx);
@@ -320,6 +328,7 @@ static void add_to_path(lua_State *L, int idx, char path[LPH_PATH]) {
 int lph_json_write(lph_ctx *ctx, lua_State *L, lph_json_writing *writing) {
   int root = lua_gettop(L);
   writer w = {.ctx = ctx, .L = L, .writing = writing, .out = &ctx->packed};
+  w.max_bytes = writing->is_small_data ? SMALL_BYTES : MAX_BYTES;
   ph_buf_reset(w.out);
   ph_buf_init(&w.members, w.out->env);
   bool is_written = put_value(&w, root, 0);

@@ -8,8 +8,9 @@
 #include "lphub.h"
 
 typedef struct lph_json_writing {
-  bool hides_causes; /* leaves out the `reason` of errors, except that of a refusal */
-  bool has_hidden;   /* the results begin here */
+  bool is_small_data; /* refuses much work, and what a message would refuse or treat specially */
+  bool hides_causes;  /* leaves out the `reason` of errors, except that of a refusal */
+  bool has_hidden;    /* the results begin here */
   bool has_floats;
   const char *problem; /* static; with an error, as is `path` */
   char path[LPH_PATH]; /* of the value with the problem */

@@ -19,6 +19,7 @@ local function respond(request, wanted)
   end
   local result, failed = call.run(request, wanted)
   if failed then return turns.run(request.lease.account, response.failure, failed) end
+  if wanted.is_json then return response.json_text(result) end
   local kind = type(result)
   local may_be_long = kind == "table" or kind == "string" and #result > turns.SHORT_BYTES
   if may_be_long then return turns.run(request.lease.account, response.json, result) end

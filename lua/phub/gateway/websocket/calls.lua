@@ -79,12 +79,13 @@ end
 
 ---@private
 ---@param job phub.gateway.socket_call
----@param result any  JSON for a view
+---@param result any  JSON for a view, and if `job.is_json`
 ---@param failed? phub.gateway.failure
 function Calls:answer(job, result, failed)
   local def, id, status = job.def, job.id, failed and failed.status or 200
   if id then
-    local reply = failed and response.failure(failed) or (job.is_view and response.json_text or response.json)(result)
+    local is_json = job.is_view or job.is_json
+    local reply = failed and response.failure(failed) or (is_json and response.json_text or response.json)(result)
     if self.config.is_local then reply = response.with_hint(reply) end
     if self.config.is_dev then reply = response.with_cause(reply) end
     status = reply.status
