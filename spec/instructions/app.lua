@@ -34,6 +34,29 @@ function Order:place(a, b)
   return self.status
 end
 
+if OPERATION == "page" or OPERATION == "large_reply" then
+  local Chat = actor("chat", {
+    state = { items = {} }, rows = { messages = {} }, reads = { "page", "all" },
+    public = { fill = "", page = "", all = "" },
+  })
+
+  function Chat.page() return (actor.rows "messages":list { last = 50 }) end
+
+  function Chat:all() return self.items end
+
+  function Chat:fill()
+    for i = 1, 100 do
+      if OPERATION == "page" then
+        actor.rows "messages":append { n = i, author = "user" .. i % 50, at = 1700000000000 + i, edited = false,
+          text = i .. (" some words"):rep(7) }
+      else
+        self.items[i] = { id = i, name = "the article number " .. i, price = (100 * i + 99) / 100, stock = i % 90,
+          tags = { "new", "group" .. i % 20 }, done = false }
+      end
+    end
+  end
+end
+
 -- Lets the client of a real node call a function of interpreter.c.
 local Marks = actor("marks", { public = { set = "name: string" } })
 

@@ -90,5 +90,7 @@ return {
   { name = "order", counter = "request", count = 200 },
   { name = "reader", counter = "request", count = 600 },
   { name = "view", counter = "request", count = 600 },
+  { name = "page", counter = "request", count = 100 },
+  { name = "large_reply", counter = "request", count = 100 },
   { name = "http", counter = "http", count = 600, tolerance = 0.05 },
 }

@@ -4,7 +4,7 @@ local router = require "phub.gateway.router"
 local Session = require "phub.gateway.websocket.session"
 local settings = require "phub.gateway.settings"
 
-local CALLERS = 100
+local CALLERS, CHATS = 100, 12
 local SECRET = "0123456789abcdef0123456789abcdef"
 local BACKEND = "Bearer " .. SECRET
 
@@ -52,6 +52,14 @@ end
 function REQUESTS.reader(caller) send("GET", "/c/" .. caller .. "/get", "", BACKEND) end
 
 function REQUESTS.view(caller) send("GET", "/c/" .. caller, "", BACKEND) end
+
+function REQUESTS.fill(caller)
+  if caller <= CHATS then send("POST", "/chat/" .. caller .. "/fill", "{}", BACKEND) end
+end
+
+function REQUESTS.page(caller) send("GET", ("/chat/%d/page"):format(caller % CHATS + 1), "", BACKEND) end
+
+function REQUESTS.large_reply(caller) send("GET", ("/chat/%d/all"):format(caller % CHATS + 1), "", BACKEND) end
 
 function REQUESTS.user(caller)
   bearers[caller] = bearers[caller] or "Bearer " .. token_of(caller)

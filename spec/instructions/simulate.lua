@@ -12,6 +12,7 @@ local function collect()
 end
 
 cluster[1]:run(send, "cluster", 100) -- creates the actors
+if arg[1] == "page" or arg[1] == "large_reply" then cluster[1]:run(send, "fill", 100) end
 cluster:sleep(3000)
 cluster[1]:run(send, arg[1], 200)
 for i = 1, 3 do cluster[i]:run(collect) end
