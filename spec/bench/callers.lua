@@ -1,6 +1,7 @@
 -- Clients that each keep one keyed call under way. They speak HTTP, unless they get another protocol.
 local uv = require "luv"
 local gateway = require "spec.support.gateway"
+local judge_http = require "spec.bench.judge_http"
 local measure = require "spec.bench.measure"
 
 local REQUEST = "POST %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " .. gateway.SECRET ..
@@ -10,20 +11,12 @@ local RESEND_SECONDS = 60
 ---@class bench.protocol
 ---@field greetings string[]  each is sent once, and gets a response
 ---@field encode fun(key: string, ...): string
----@field judge fun(response: string): "done"|"again"|"failed"|nil  nil: the response is incomplete
+---@field judge fun(response: string, caller: integer): "done"|"again"|"failed"|nil, string?  nil: the response is
+--- incomplete. The reason of a failure may follow
 
-local HTTP = { greetings = {} }
-local VERDICTS = { ["200"] = "done", ["503"] = "again", ["504"] = "again" }
+local HTTP = { greetings = {}, judge = judge_http }
 
 function HTTP.encode(key, path, body, headers) return REQUEST:format(path, key, headers or "", #body, body) end
-
-function HTTP.judge(response)
-  local _, head_size = response:find("\r\n\r\n", 1, true)
-  if not head_size then return nil end
-  local _, length_at = response:find("Content-Length: ", 1, true)
-  if #response < head_size + tonumber(response:match("%d+", (assert(length_at, response)))) then return nil end
-  return VERDICTS[response:sub(10, 12)] or "failed"
-end
 
 ---@class bench.callers
 ---@field sockets userdata[]
@@ -56,7 +49,7 @@ local function converse(self, next_request)
     socket:read_start(function(err, bytes)
       if not bytes then failure = err or "the server has closed a connection" return end
       response = response .. bytes
-      local verdict = self.protocol.judge(response)
+      local verdict, reason = self.protocol.judge(response, caller)
       if not verdict then return end
       local seconds = measure.now() - began
       if verdict == "done" then
@@ -65,7 +58,7 @@ local function converse(self, next_request)
       elseif verdict == "again" and seconds < RESEND_SECONDS then
         socket:write(request)
       else
-        failure = response
+        failure = reason or response
       end
       response = ""
     end)
@@ -85,12 +78,13 @@ function Callers:run(times, request)
   end)
 end
 
---- Makes the calls request(1) to request(count), each with whichever caller is free. Returns their seconds.
+--- Makes the calls request(1, caller) to request(count, caller), each with whichever caller is free.
+--- Returns their seconds.
 function Callers:run_each(count, request)
   local number = 0
-  return converse(self, function()
+  return converse(self, function(caller)
     number = number + 1
-    if number <= count then return self.protocol.encode(random_key(), request(number)) end
+    if number <= count then return self.protocol.encode(random_key(), request(number, caller)) end
   end)
 end
 

@@ -15,7 +15,7 @@ local SECTIONS = {
   "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
   "gateway", "events", "live",
   "find", "websockets",
-  "actor", "steady", "keys", "served", "rows", "tasks", "failover",
+  "actor", "steady", "keys", "served", "everyday", "rows", "tasks", "failover",
   "observing", "tracing", "aged", "millions", "sizes", "latency", "casts",
 }
 local ROUNDS = 3 -- of each section, with AGAINST

@@ -97,12 +97,20 @@ function Postgres:halt()
   self.process:wait(60000)
 end
 
+--- The processes of the server. The first is the parent of the others.
+---@return integer[]
+function Postgres:pids()
+  local pids = { self.process.pid }
+  local children <close> = assert(io.open(("/proc/%d/task/%d/children"):format(pids[1], pids[1])))
+  for child in children:read "a":gmatch "%d+" do table.insert(pids, tonumber(child)) end
+  return pids
+end
+
 --- Sends SIGKILL to all processes of the server.
 function Postgres:crash()
-  local pid = self.process.pid
   self.process:signal "stop"
-  local children <close> = assert(io.open(("/proc/%d/task/%d/children"):format(pid, pid)))
-  for child in children:read "a":gmatch "%d+" do uv.kill(math.tointeger(child), "sigkill") end
+  local pids = self:pids()
+  for i = 2, #pids do uv.kill(pids[i], "sigkill") end
   self.process:kill()
 end
 

@@ -29,10 +29,11 @@ local SYNC = message("S", "")
 local EXECUTE = message("E", (">zI4"):pack("", 0)) .. SYNC
 local READY = message("Z", "I")
 
-local function encode(...)
+--- The request that executes a prepared statement.
+function plain.execute(name, ...)
   local count = select("#", ...)
   local parameters = (">s4"):rep(count):pack(...)
-  return message("B", (">zzI2I2"):pack("", "work", 0, count) .. parameters .. "\0\0") .. EXECUTE
+  return message("B", (">zzI2I2"):pack("", name, 0, count) .. parameters .. "\0\0") .. EXECUTE
 end
 
 local function judge(response)
@@ -40,12 +41,27 @@ local function judge(response)
   return response:find("SERROR\0", 1, true) and "failed" or "done"
 end
 
---- PostgreSQL's extended query protocol. A request is the parameters after the key.
+--- The first column of the first row in a response.
+function plain.value_of(response)
+  local at = 1
+  while response:sub(at, at) ~= "D" do at = at + 1 + (">I4"):unpack(response, at + 1) end
+  return (select(2, (">I2s4"):unpack(response, at + 5))) --[[@as string]]
+end
+
+--- PostgreSQL's extended query protocol, on connections that have prepared these statements.
+---@param statements table<string, string>  by name
+---@return bench.protocol
+function plain.protocol_of(statements, encode)
+  local parses = {}
+  for name, text in pairs(statements) do table.insert(parses, message("P", (">zzI2"):pack(name, text, 0))) end
+  return { greetings = { STARTUP, table.concat(parses) .. SYNC }, encode = encode, judge = judge }
+end
+
+--- A request is the parameters after the key.
 ---@param work "write"|"order"
 ---@return bench.protocol
 function plain.protocol(work)
-  local parse = message("P", (">zzI2"):pack("work", STATEMENTS[work], 0))
-  return { greetings = { STARTUP, parse .. SYNC }, encode = encode, judge = judge }
+  return plain.protocol_of({ work = STATEMENTS[work] }, function(...) return plain.execute("work", ...) end)
 end
 
 return plain

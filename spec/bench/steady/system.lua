@@ -81,10 +81,7 @@ local function processes_of(self)
   local pids = {}
   for _, node in ipairs(self.nodes) do table.insert(pids, node.process.pid) end
   for _, server in ipairs(self.servers) do
-    local pid = server.process.pid
-    table.insert(pids, pid)
-    local children = read_proc(pid, ("task/%d/children"):format(pid))
-    for child in children:gmatch "%d+" do table.insert(pids, tonumber(child)) end
+    for _, pid in ipairs(server:pids()) do table.insert(pids, pid) end
   end
   return pids
 end
