@@ -35,6 +35,7 @@ describe("the generator of plain programs", function()
   it("finds a child that comes back from its end", function()
     assert.matches("finished child", judge "started finished remains counts1")
     assert.matches("finished child", judge "started finished finished")
+    assert.matches("finished child", judge "started finished isolated finished") -- only a database excuses that
     assert.matches("stopped child", judge "started stopping stopped remains counts1")
   end)
 

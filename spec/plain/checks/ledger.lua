@@ -7,6 +7,7 @@
 --   finished ID   it has ended for good by itself  restarting ID it may begin again with a fresh state
 --   counts ID N   its state has become N           remains ID    it is registered after the recovery
 --   leaving NODE  the node gets a signal           prepared NODE a function of before_stop has run there
+--   isolated ID   an instance has exited while its hub had no quorum
 --   recovered     all registries agree
 
 local Ledger = {}
@@ -77,7 +78,9 @@ function Ledger:check(child)
   if not self.plan.is_gentle then return end -- the news of an end may die with its node
   if child.stopped and child.remains then self:fail("a stopped child runs again: %s", child.id) end
   local has_run_twice = child.finishes > 1 and reads_orders_in_one_place(child.hub)
-  if child.finished and not child.restarting and (child.remains or has_run_twice) then
+  local has_uncommitted_end = child.isolated and child.hub.storage == "database" -- a commit takes a quorum
+  if child.restarting or has_uncommitted_end then return end
+  if child.finished and (child.remains or has_run_twice) then
     self:fail("a finished child runs again: %s", child.id)
   end
 end

@@ -54,6 +54,7 @@ local function trace_end(id, pid)
   process.monitor(pid)
   local reason = process.receive()[4]
   report.trace("%s of %s exits: %s", pid, id, report.show(reason))
+  if phub.is_partitioned(id:match "^%a+") then report.note("isolated", id) end
 end
 
 function jobs.start(job)
