@@ -56,9 +56,6 @@ typedef struct ph_store {
    * If the child is written between two calls, records may be missed or repeated. May be NULL. */
   int (*get_keyed_slice)(struct ph_store *s, uint64_t seed, ph_key id, uint64_t *cursor,
                          size_t bytes, int (*each)(void *ctx, ph_key value), void *ctx);
-  /* 1: the segments with this seed have more than so many bytes. 0, or an error. Needed if `get` is
-   * given. */
-  int (*has_segments)(struct ph_store *s, uint64_t seed, uint64_t bytes);
   /* The bytes of the file system. False: they are unknown. May be NULL. */
   bool (*get_space)(struct ph_store *s, uint64_t *available, uint64_t *total);
   /* Set by the hub for `read`, which may ask once it has returned a child's other records and its

@@ -76,7 +76,7 @@ typedef struct ph_node {
   uint32_t zone;                  /* see durable/peers/zones.h */
   size_t max_message;             /* the largest value that other nodes take */
   size_t piece_bytes;             /* see durable/ship/ship.h; only tests change it */
-  size_t large_bytes; /* of segments, above which a child has standing caches; likewise */
+  size_t large_bytes; /* of records, above which a child has standing caches; likewise */
   uint64_t unknown_frames;
   size_t unused_more; /* see unused_nodes.c */
   uint64_t *joins;    /* requests of ph_node_joining without an answer */

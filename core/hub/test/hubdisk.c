@@ -239,15 +239,6 @@ static int disk_get(ph_store *store, ph_key key, ph_key *value) {
   return r != NULL;
 }
 
-static int disk_has_segments(ph_store *store, uint64_t seed, uint64_t bytes) {
-  size_t n, sum = 0;
-  if (of(store)->unreadable) return PH_ESTORAGE;
-  for (const record *r = records(of(store), &n); n > 0; n--, r++)
-    if (is_segment(r) && ph__named_serial((const char *)r->key->data + 1) == seed)
-      sum += r->value->len;
-  return sum > bytes;
-}
-
 static bool disk_get_space(ph_store *store, uint64_t *available, uint64_t *total) {
   *available = of(store)->available;
   *total = of(store)->total;
@@ -291,7 +282,6 @@ ph_store *hs_disk_open(hs_disk *d, bool always) {
                  .get = disk_get,
                  .get_keyed = disk_get_keyed,
                  .get_keyed_slice = disk_get_keyed_slice,
-                 .has_segments = disk_has_segments,
                  .get_space = disk_get_space,
                  .close = disk_close,
                  .mark_copy = disk_mark_copy};

@@ -160,29 +160,6 @@ static int select_anywhere(lph_lookup *l, ph_key key, ph_key *value) {
 
 /* ---- Segments */
 
-static int has_segments(lph_lookup *l, ph_key prefix, uint64_t bytes) {
-  static const char text[] = "SELECT key, length(value) FROM segments WHERE key >= ? ORDER BY key";
-  sqlite3_stmt *s = NULL;
-  int code = sqlite3_prepare_v2(l->sql, text, -1, &s, NULL);
-  if (code) return code == SQLITE_ERROR ? 0 : error_of(l, code); /* an older format */
-  lph_bind_bytes(s, 1, prefix);
-  uint64_t sum = 0;
-  int found = 0;
-  while (sum <= bytes && (found = step(l, s)) > 0 && lph_has_prefix(lph_bytes_at(s, 0), prefix))
-    sum += lph_number_at(s, 1);
-  sqlite3_finalize(s);
-  return found < 0 ? found : sum > bytes;
-}
-
-int lph_lookup_has_segments(lph_lookup *l, uint64_t seed, uint64_t bytes) {
-  uint8_t prefix[1 + LPH_SEED] = {LPH_SEGMENT};
-  for (int i = 0; i < LPH_SEED; i++) prefix[LPH_SEED - i] = (uint8_t)(seed >> 8 * i);
-  pthread_mutex_lock(&l->mutex);
-  int result = l->sql ? has_segments(l, (ph_key){prefix, sizeof prefix}, bytes) : PH_ESTORAGE;
-  pthread_mutex_unlock(&l->mutex);
-  return result;
-}
-
 static int search_segments(lph_lookup *l, ph_key prefix, lph_entry_fn *each, void *ctx) {
   static const char text[] =
       "SELECT key, sum, value FROM segments WHERE key >= ?1 AND key < ?2 ORDER BY key";

@@ -34,14 +34,9 @@ void ph__standing_unwatch(ph_hub *h, ph_writer *w) {
   h->durable.feeds.large_count--;
 }
 
-/* 1: the child is large. Or the storage's error. Memory has only the sum of a sleeper's rows and
- * keys. */
-static int measure(ph_hub *h, const ph_writer *w) {
-  const ph_copy *c = w->own;
-  size_t threshold = h->node->large_bytes;
-  if (w->is_large) return c->evicted.bytes || ph__has_many_segments(h, c);
-  if (c->evicted.bytes) return h->cfg.store->has_segments(h->cfg.store, c->records.seed, threshold);
-  return ph__section_bytes(&c->records, PH_SECTION_SEGMENTS) > threshold;
+static bool is_large(const ph_hub *h, const ph_writer *w) {
+  if (w->is_large) return ph__may_be_large(h, w->own);
+  return ph__records_size(w->own) > h->node->large_bytes;
 }
 
 /* ---- Reviews */
@@ -61,9 +56,7 @@ static void add_feed(ph_hub *h, ph_writer *w, ph_peer *to) {
 }
 
 static void review(ph_hub *h, ph_writer *w) {
-  int size = measure(h, w);
-  if (size < 0) return;
-  w->is_large = size > 0;
+  w->is_large = is_large(h, w);
   const ph_peer *successors[PH_SUCCESSORS];
   size_t count = wants_caches(h, w) ? ph__successors(h, w, successors) : 0;
   for (ph_feed *f = w->feeds, *next; f; f = next) {

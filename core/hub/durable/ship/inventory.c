@@ -170,7 +170,7 @@ void ph__cargo_compare(ph_hub *h, ph_cargo *cargo) {
   if (!x) return;
   ph_copy *c = cargo->records ? ph__register_find(h, cargo->id)->copies : NULL;
   if (c && !c->next) {
-    bool can_resume = ph__has_many_segments(h, c);
+    bool can_resume = ph__may_be_large(h, c);
     bool shares_link = can_resume && cargo->kind == PH_R_FEED; /* with writes that must not wait */
     cargo->delta =
         delta_of(h, c, x->inventory, shares_link ? h->node->piece_bytes : MOST_DELTA_BYTES);

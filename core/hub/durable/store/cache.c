@@ -343,6 +343,10 @@ bool ph__is_worth_caching(const ph_hub *h, const ph_copy *c) {
   return ph__records_size(c) > h->node->piece_bytes / PIECE_FRACTION;
 }
 
+bool ph__may_be_large(const ph_hub *h, const ph_copy *c) {
+  return ph__records_size(c) > h->node->large_bytes / 2;
+}
+
 /* One write replaces the copy with the mark. NULL: no memory, and the copy keeps its records. */
 static cache *take_records(ph_hub *h, ph_copy *c) {
   ph_key id = ph__register_id(c->reg);

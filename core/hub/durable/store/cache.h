@@ -33,6 +33,8 @@ uint64_t ph__caches_run(ph_hub *h);
 void ph__caches_forget(ph_hub *h); /* without a write: the storage is rewritten, or closed */
 bool ph__has_cache(const ph_hub *h, ph_key id);
 bool ph__is_worth_caching(const ph_hub *h, const ph_copy *c);
+/* The copy is large, or may still count as large: see ph_node.large_bytes. */
+bool ph__may_be_large(const ph_hub *h, const ph_copy *c);
 void ph__cache_drop(ph_hub *h, ph_key id); /* if there is one */
 void ph__cache_look(ph_hub *h, const ph_row *r);
 size_t ph__cache_size(const ph_hub *h, ph_key id);   /* approximate bytes; 0: there is none */

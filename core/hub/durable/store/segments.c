@@ -13,10 +13,6 @@ static ph_key stored_key(ph_key id, uint64_t seed, ph_key key, char out[1 + PH_R
   return (ph_key){out, 1 + ph__name_keyed(seed, ph_hash(key.p, key.n, seed), id, out + 1)};
 }
 
-bool ph__has_many_segments(const ph_hub *h, const ph_copy *c) {
-  return ph__section_bytes(&c->records, PH_SECTION_SEGMENTS) > h->node->large_bytes / 2;
-}
-
 /* ---- Reading */
 
 static int read_stored(const ph_hub *h, ph_key id, uint64_t seed, ph_key key, ph_key *body) {

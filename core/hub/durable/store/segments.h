@@ -14,9 +14,6 @@ int ph__segment_read(ph_hub *h, ph_copy *c, ph_key key, ph_bytes **body) PH_MUST
 /* The bodies with a higher number than `after` are in memory until the row is next looked at. */
 int ph__segments_load(ph_hub *h, ph_copy *c, uint64_t after) PH_MUST_CHECK;
 
-/* True if the bulk is in memory, and is large or has recently been: see ph_node.large_bytes. */
-bool ph__has_many_segments(const ph_hub *h, const ph_copy *c);
-
 /* Replaces the damaged bodies by PH_LOST_SEGMENT. False: there was none. */
 bool ph__segments_give_up(ph_hub *h, ph_copy *c);
 
