@@ -189,6 +189,9 @@
     "old states replace lost ones") \
   X(RESTORE_EMPTY, "empty nodes found a cluster with a restored one", \
     "a state begins empty") \
+  X(RESTORE_LATE, "a late founder joins a cluster that has been complete", \
+    "a return to the backup is undone") \
+  X(RESTORE_MARK, "a node with an unfinished restore runs children", "a state begins empty") \
   X(RESTORE_ORIGINAL, "a restored cluster merges with the original", \
     "two histories are mixed") \
   X(REMINDER, "a reminder of a forgotten node applies to its name", \
@@ -202,6 +205,8 @@
   X(NEW_CHILD, "a new child waits for absent nodes with imports", \
     "no child can be created, although a majority is up") \
   X(LOST_CLAIMS, "a child without a claim counts as new, although claims were lost", \
+    "a child starts without its state") \
+  X(EARLY_HORIZON, "a horizon counts before the importer's registry has arrived", \
     "a child starts without its state") \
   X(NAME_IMPORTERS, "a node hears of a death, but not of the successor's imports", \
     "a child starts without its state") \

@@ -96,14 +96,38 @@ int ph_hub_store_bodies(ph_hub *h, ph_bodies *from) PH_MUST_CHECK;
 int ph_hub_stage_bodies(ph_hub *h, ph_key entries, uint64_t identity) PH_MUST_CHECK;
 void ph_hub_discard_bodies(ph_hub *h, uint64_t identity); /* those that no child has got */
 
-/* ---- The start from such stores: durable/membership/restored.c */
+/* ---- The marks of a restore into running nodes: durable/membership/loading.c */
+
+/* Marks this node, which then runs no child until all `loaders` have stored the backup. These are
+ * ids of members. PH_ESTORAGEUSED: the hub is not empty. PH_EBUSY */
+int ph_hub_begin_load(ph_hub *h, const uint64_t *loaders, size_t count) PH_MUST_CHECK;
+/* True once this node has seen the marks of all loaders. That must hold on each of them, and their
+ * marks must be flushed, before the first ph_hub_restore. */
+bool ph_hub_may_load(const ph_hub *h);
+
+typedef enum ph_load_outcome {
+  PH_LOAD_WAS_CANCELLED, /* no node has loaded anything */
+  PH_LOAD_HAS_FAILED,
+  PH_LOAD_HAS_SUCCEEDED /* on this node, which has flushed the backup */
+} ph_load_outcome;
+
+bool ph_hub_end_load(ph_hub *h, ph_load_outcome outcome);    /* False: it had ended already. */
+const char *ph_hub_absent_loader(const ph_hub *h, size_t n); /* the n-th name, or NULL */
+
+/* ---- Why a restore keeps a node waiting: durable/membership/restored.c */
 
 typedef enum ph_restore_wait {
   PH_RESTORE_NO_WAIT,
   PH_RESTORE_IS_REFUSED,      /* this node is restored, and reaches a cluster with other data */
   PH_RESTORE_AWAITS_FOUNDERS, /* more nodes with the same backup */
   PH_RESTORE_AWAITS_PAIRS,    /* the cluster works, and admits no empty node yet */
-  PH_RESTORE_EXCLUDES_NODE    /* this node is empty, and waits for that */
+  PH_RESTORE_EXCLUDES_NODE,   /* this node is empty, and waits for that */
+  PH_RESTORE_IS_LATE,         /* likewise, but it is restored, and has missed the founding */
+  /* A restore into running nodes is unfinished: */
+  PH_RESTORE_IS_UNDER_WAY,
+  PH_RESTORE_AWAITS_LOADERS, /* which are absent, and may have finished it */
+  PH_RESTORE_IS_INTERRUPTED, /* for good, and no child has run since it began */
+  PH_RESTORE_AWAITS_OTHERS   /* this node has no mark, but another member has */
 } ph_restore_wait;
 
 ph_restore_wait ph_hub_restore_wait(const ph_hub *h);

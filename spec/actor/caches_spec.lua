@@ -1,5 +1,5 @@
 -- extra: many simulated clusters with megabytes of replies
--- Standing caches keep the failover of an actor with many sealed replies short.
+-- Standing caches keep the failover of an actor with many sealed replies or rows short.
 local core = require "phub.core"
 local folders = require "spec.support.folders"
 local phub = require "phub"
@@ -23,10 +23,15 @@ describe("the caches of a large actor", function()
       setup = function()
         core.set_cache_threshold(options.threshold or THRESHOLD)
         tickets.start({ cluster_size = size, storage = folder .. "/" .. core.node_self() },
-          { sleep_after = options.sleeps and 1000 or 1000000000 })
+          { sleep_after = options.sleeps and 1000 or 1000000000, rows = { notes = {} } })
+        function _G.Booth.note(_, count, bytes)
+          for _ = 1, count do require "phub.actor".rows "notes":append(("x"):rep(bytes)) end
+          return true
+        end
       end }
     local owner = cluster[1]:run(function()
       for i = 1, replies do tickets.sell("main", "k" .. i, { padding = REPLY }) end
+      for _ = 1, options.rows or 0 do _G.assert(_G.Booth "main":note(1, REPLY)) end
       return phub.get_pid("actors", ID).node
     end)
     cluster.world:throttle(NS_PER_BYTE)
@@ -183,6 +188,19 @@ describe("the caches of a large actor", function()
     local round_trips = refill(cluster, cluster[owner], function() end) / 100
     assert(MANY * REPLY / round_trips > 4 * PIECE, round_trips)
   end)
+
+  for _, sleeps in ipairs { false, true } do
+    it("are kept for an actor that has only rows" .. (sleeps and ", asleep" or ""), function()
+      local function wait_with_rows(count)
+        local cluster <close>, owner = start({ sleeps = sleeps, rows = count }, 1)
+        assert.equal(1, #cache_holders(cluster))
+        cluster[owner]:kill()
+        return cluster[owner % 3 + 1]:run(time_write, "after the crash")
+      end
+      local few, many = wait_with_rows(FEW), wait_with_rows(MANY)
+      assert(many <= 2 * few, ("%.0f ms instead of %.0f"):format(many, few))
+    end)
+  end
 
   it("are not kept for a small actor", function()
     local cluster <close> = start({}, 4)

@@ -20,15 +20,38 @@ local function main(name, words)
   return code, table.concat(parts)
 end
 
---- Asks `node`, over a link on which bytes take `delay_ms`. Returns the exit code and all output.
-return function(node, words, delay_ms)
+local function add_host(node, delay_ms)
   local cluster = node.cluster
   local number = cluster.world:begin()
   cluster.world:call(number, "allow_files")
   if delay_ms then cluster.world:delay(number, node.number, delay_ms, delay_ms) end
   local name = ("phub-%d@command"):format(number)
-  local host = setmetatable({ number = number, name = name, cluster = cluster }, getmetatable(node))
-  local code, text = host:run(main, name, { words[1], "--at", node.name, table.unpack(words, 2) })
-  cluster.world:kill(number)
+  return setmetatable({ number = number, name = name, cluster = cluster }, getmetatable(node))
+end
+
+local function aimed_at(node, words) return { words[1], "--at", node.name, table.unpack(words, 2) } end
+
+local simulated_command = {}
+
+--- Returns the command's host at once, for `finish` or a kill.
+function simulated_command.start(node, words, delay_ms)
+  local host = add_host(node, delay_ms)
+  host:run(function(...)
+    local arguments, outcome = { ... }, core.future_new()
+    _G.outcome = outcome
+    core.spawn(function() outcome:resolve { pcall(main, table.unpack(arguments)) } end)
+  end, host.name, aimed_at(node, words))
+  return host
+end
+
+--- Waits for the command. Returns the exit code and all output.
+function simulated_command.finish(host)
+  local code, text = host:run(function() return select(2, _G.assert(table.unpack(_G.outcome:await()))) end)
+  host.cluster.world:kill(host.number)
   return code, text
 end
+
+--- Asks `node`, over a link on which bytes take `delay_ms`. Returns the exit code and all output.
+return setmetatable(simulated_command, {
+  __call = function(_, ...) return simulated_command.finish(simulated_command.start(...)) end,
+})

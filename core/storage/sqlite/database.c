@@ -315,6 +315,10 @@ static int open_folder(lph_db *db, const char *path, ph_key hub, bool syncs) {
   if (snprintf(db->path, sizeof db->path, "%s", whole) > LPH_DB_PATH)
     return lph_db_fail(db, PH_ESTORAGE, "%s", strerror(ENAMETOOLONG));
   if (lph_files_install(db->path, &db->aside)) return lph_db_system_error(db);
+  if (lph_files_await_restore(db->path))
+    return lph_db_fail(db, PH_ESTORAGEUSED,
+                       "a restore into it is unfinished. Repeat `phub restore` with --storage, or "
+                       "empty the directory to start without the backup");
   if (lph_files_are_copy(db->path, original, sizeof original))
     return lph_db_fail(db, PH_ESTORAGEUSED,
                        "it is a copy of the storage of %s; start this node with an empty directory",

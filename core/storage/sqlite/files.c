@@ -244,5 +244,16 @@ int lph_files_copy(const char *folder, const char *to) {
 
 void lph_files_remove(const char *folder) {
   for (size_t i = 0; i < LPH_FILE_COUNT; i++) unlink(lph_file(folder, names[i]).text);
+  unlink(lph_file(folder, LPH_DATABASE "-journal").text); /* of a kill while the tables are made */
   rmdir(folder);
+}
+
+/* ---- Restores */
+
+bool lph_files_await_restore(const char *folder) {
+  lph_file_name partial = lph_file(folder, LPH_PARTIAL);
+  if (access(partial.text, F_OK)) return false;
+  if (access(lph_file(folder, LPH_DATABASE).text, F_OK)) return true;
+  lph_files_remove(partial.text);
+  return false;
 }

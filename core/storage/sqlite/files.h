@@ -14,6 +14,7 @@
 #define LPH_FORMAT_1    LPH_DATABASE ".format-1" /* the database as it was before format 2 */
 #define LPH_REPLACEMENT LPH_DATABASE ".next"     /* complete, and about to replace the database */
 #define LPH_LOCK        "lock"
+#define LPH_PARTIAL     "partial" /* the folder in which `phub restore` builds the database */
 #define LPH_COPY_OF     "copy-of" /* names the node of whose storage this one is a copy */
 
 enum { LPH_DB_PATH = PATH_MAX - 64, LPH_FILE_COUNT = 4 };
@@ -60,6 +61,9 @@ uint64_t lph_files_written(const char *folder);
 /* Copies the files of a storage that no hub has open (EWOULDBLOCK) into an empty folder. */
 int lph_files_copy(const char *folder, const char *to);
 void lph_files_remove(const char *folder); /* and the folder, if nothing else is in it */
+/* True if a restore has begun in the folder, and has not published the database. If it has, its
+ * leftovers are removed. */
+bool lph_files_await_restore(const char *folder);
 int lph_files_mark_copy(const char *folder, const char *original);
 /* True if the folder has that mark. `original` then has the node's name, as far as it is legible.
  */

@@ -49,7 +49,6 @@ int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *ea
 /* The intact segments whose keys begin with these bytes. An entry's name is the whole key. */
 int lph_lookup_segments(lph_lookup *l, ph_key prefix, lph_entry_fn *each, void *ctx) PH_MUST_CHECK;
 
-
 typedef struct lph_totals {
   ph_key hub;
   uint64_t version, sum, writes;

@@ -68,6 +68,15 @@ local RESTORE_WAITS = {
     text = "has an empty directory, and joins when the restored nodes have two copies of each state",
     advice = "Wait. If the restored nodes wait for more nodes, restore the same file here too.",
   },
+  late = { text = "has missed the founding, and joins when the restored nodes have two copies of each state",
+    advice = "Wait." },
+  loading = { text = "runs no children until all nodes have loaded the backup", advice = "Wait." },
+  loaders = { text = "runs no children, because a restore is unfinished, and waits for %s",
+    advice = "Start those nodes. If a directory is lost, start its node with an empty one." },
+  interrupted = { text = "runs no children, because a restore was interrupted",
+    advice = "Stop all nodes, empty their directories, and restore again." },
+  others = { text = "runs no children, because other members have an unfinished restore",
+    advice = "Start all nodes, and follow the advice for those members." },
 }
 
 ---@param n integer
@@ -127,15 +136,19 @@ return {
     name = "restore", severity = "critical",
     advice = RESTORE_ALL,
     find = function(facts, report)
-      local wait = core.restore_wait(facts.hub)
-      if wait then report(RESTORE_WAITS[wait]) end
+      local wait, absent = core.restore_wait(facts.hub)
+      local finding = RESTORE_WAITS[wait]
+      if not finding then return end
+      table.sort(absent)
+      report { text = finding.text:format(table.concat(absent, ", ")), advice = finding.advice }
     end,
   },
   {
     name = "refused", severity = "critical",
     advice = "Correct `join`, or restart this node with an empty storage directory.",
     find = function(facts, report)
-      if not facts.refused or core.restore_wait(facts.hub) == "excluded" then return end
+      local wait = core.restore_wait(facts.hub)
+      if not facts.refused or (wait and wait ~= "refused") then return end
       if not facts.foreign_nodes[1] then return report { text = "is refused by its cluster, and runs no children" } end
       report_nodes(report, "runs no children, because it does not belong to the cluster of %s", facts.foreign_nodes)
     end,

@@ -118,18 +118,18 @@ static int backup_flushed(lua_State *L) {
   return 1;
 }
 
-/* restore_hub(hub, entries, identity, is_first) -> true, or nil, err. The first member decides
- * whether the hub is empty, since the others may have heard from it. */
+/* restore_hub(hub, entries, identity, announces, needs_empty_hub) -> true, or nil, err */
 static int restore_hub(lua_State *L) {
   ph_key entries = check_bytes(L, 2);
   uint64_t identity = (uint64_t)luaL_checkinteger(L, 3);
-  bool is_first = lua_toboolean(L, 4);
+  bool announces = lua_toboolean(L, 4);
+  bool needs_empty_hub = lua_toboolean(L, 5);
   ph_hub *h = hub_with_directory(L);
   if (!h) return lph_no_hub(L);
   if (!ph_hub_pause_status(h).is_founded)
     return lph_error(L, PH_EBUSY, "the node has no cluster yet");
-  if (is_first && !ph_hub_is_empty(h)) return result(L, PH_ESTORAGEUSED);
-  return result(L, ph_hub_restore(h, entries, identity, is_first));
+  if (needs_empty_hub && !ph_hub_is_empty(h)) return result(L, PH_ESTORAGEUSED);
+  return result(L, ph_hub_restore(h, entries, identity, announces));
 }
 
 /* restore_stage(hub, entries, identity) -> true, or nil, err */
@@ -150,15 +150,56 @@ static int restore_discard(lua_State *L) {
   return 0;
 }
 
-/* restore_wait(hub) -> the name of its ph_restore_wait, or nil */
+/* restore_begin_load(hub, ids of the loaders) -> true, or nil, err */
+static int restore_begin_load(lua_State *L) {
+  luaL_checktype(L, 2, LUA_TTABLE);
+  size_t count = lua_rawlen(L, 2);
+  uint64_t *ids = lua_newuserdatauv(L, count * sizeof *ids, 0);
+  for (size_t i = 0; i < count; i++) {
+    lua_rawgeti(L, 2, (lua_Integer)i + 1); /* hub, list, ids, id */
+    ids[i] = (uint64_t)lua_tointeger(L, -1);
+    lua_pop(L, 1);
+  }
+  ph_hub *h = hub_with_directory(L);
+  return h ? result(L, ph_hub_begin_load(h, ids, count)) : lph_no_hub(L);
+}
+
+/* restore_may_load(hub) -> boolean */
+static int restore_may_load(lua_State *L) {
+  const ph_hub *h = hub_with_directory(L);
+  lua_pushboolean(L, h && ph_hub_may_load(h));
+  return 1;
+}
+
+/* restore_end_load(hub, outcome) -> false if the load had ended already */
+static int restore_end_load(lua_State *L) {
+  static const char *const names[] = {[PH_LOAD_WAS_CANCELLED] = "cancelled",
+                                      [PH_LOAD_HAS_FAILED] = "failed",
+                                      [PH_LOAD_HAS_SUCCEEDED] = "succeeded",
+                                      NULL};
+  ph_load_outcome outcome = (ph_load_outcome)luaL_checkoption(L, 2, NULL, names);
+  ph_hub *h = hub_with_directory(L);
+  lua_pushboolean(L, h && ph_hub_end_load(h, outcome));
+  return 1;
+}
+
+/* restore_wait(hub) -> the name of its ph_restore_wait or nil, and the names of absent loaders */
 static int restore_wait(lua_State *L) {
-  static const char *const names[] = {[PH_RESTORE_IS_REFUSED] = "refused",
-                                      [PH_RESTORE_AWAITS_FOUNDERS] = "founders",
-                                      [PH_RESTORE_AWAITS_PAIRS] = "pairs",
-                                      [PH_RESTORE_EXCLUDES_NODE] = "excluded"};
+  static const char *const names[] = {
+      [PH_RESTORE_IS_REFUSED] = "refused",     [PH_RESTORE_AWAITS_FOUNDERS] = "founders",
+      [PH_RESTORE_AWAITS_PAIRS] = "pairs",     [PH_RESTORE_EXCLUDES_NODE] = "excluded",
+      [PH_RESTORE_IS_LATE] = "late",           [PH_RESTORE_IS_UNDER_WAY] = "loading",
+      [PH_RESTORE_AWAITS_LOADERS] = "loaders", [PH_RESTORE_IS_INTERRUPTED] = "interrupted",
+      [PH_RESTORE_AWAITS_OTHERS] = "others"};
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   lua_pushstring(L, hub ? names[ph_hub_restore_wait(hub->h)] : NULL);
-  return 1;
+  lua_newtable(L); /* wait, loaders */
+  const char *name;
+  for (size_t i = 0; hub && (name = ph_hub_absent_loader(hub->h, i)); i++) {
+    lua_pushstring(L, name);
+    lua_rawseti(L, -2, (lua_Integer)i + 1);
+  }
+  return 2;
 }
 
 /* ---- Hubs without turns */
@@ -372,6 +413,9 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"restore_hub", restore_hub},
                                          {"restore_stage", restore_stage},
                                          {"restore_discard", restore_discard},
+                                         {"restore_begin_load", restore_begin_load},
+                                         {"restore_may_load", restore_may_load},
+                                         {"restore_end_load", restore_end_load},
                                          {"restore_wait", restore_wait},
                                          {"restore_directory", restore_directory},
                                          {"make_private_directory", make_private_directory},

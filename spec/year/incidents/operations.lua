@@ -5,8 +5,6 @@ local command = require "spec.year.world.command"
 local restarts = require "spec.year.incidents.restarts"
 local workspace = require "spec.year.world.workspace"
 
-local FOUNDING_TIMEOUT_MS, MEETING_MS = 10000, 500
-
 local function draw_deploy(is_edited)
   return function(random, settings)
     local count = random:one_in(4) and random:between(1, settings.nodes) or settings.nodes
@@ -49,18 +47,9 @@ local function restore_online(event, given, backup)
   audit.succeed(event, "restore", backup.path)
 end
 
--- A node that has missed the founding is refused, and the manual has the operator empty its directory.
 local function restore_offline(event, given, backup)
   replace_directories(event, backup)
   restarts.disturb(event, given, function() end)
-  local is_late = #given.nodes == 1 and given.length + MEETING_MS >= FOUNDING_TIMEOUT_MS
-  if not is_late then return end
-  local site, node = event.site, given.nodes[1]
-  local advice = command(site, node, "ready", "--wait", "5").text
-  if not advice:find "restart this one with an empty directory" then return end
-  restarts.take_down(event, node, "stop")
-  workspace.remove(site:directory(node))
-  restarts.bring_back(event, node)
 end
 
 -- A node that has missed the founding is no voter yet. The manual has the operator ask that node, since the others may

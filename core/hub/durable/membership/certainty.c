@@ -55,6 +55,7 @@ static bool may_observer_deny(const ph_hub *h) {
  * copying its first roster counts no voters. */
 ph_certainty ph__certainty(const ph_hub *h) {
   if (ph__observes(h)) return may_observer_deny(h) ? PH_CERTAIN : PH_UNCERTAIN;
+  if (h->durable.founding.load.wait != PH_RESTORE_NO_WAIT) return PH_UNCERTAIN;
   if (h->session || !ph__is_linearizable(h)) return PH_CERTAIN;
   bool is_complete =
       h->durable.cluster.id ? views_majority(h) : has_searched(h, ph__quorum_size(h));

@@ -302,6 +302,18 @@ static ph_admission meet_with_rosters(ph_hub *h, ph_member *m, const ph_status *
   return gives_way ? move_to(h, m, theirs, loses) : PH_IGNORE;
 }
 
+/* A late founder enters like an empty node, and so waits until the states have their pairs. */
+static ph_admission meet_across_restore(ph_hub *h, ph_member *m, const ph_status *mine,
+                                        const ph_status *theirs) {
+  if (ph__restore_is_late(theirs, mine)) return PH_IGNORE;
+  if (!ph__restore_is_late(mine, theirs)) return ph__restore_refuse(h, m, theirs);
+  if (ph__restore_excludes_empty(theirs->flags)) return ph__restore_defer(h, m, theirs);
+  ph__restore_discard(h, m);
+  ph_admission verdict = move_to(h, m, theirs, false);
+  ph__restore_enter(h, PH_RESTORE_DONE);
+  return verdict;
+}
+
 /* Beside a rival, a node becomes a peer only after its choice. Otherwise both clusters would
  * remember its name, and would send it their children. */
 static ph_admission meet_newcomer(const ph_hub *h, const ph_member *m) {
@@ -322,7 +334,7 @@ ph_admission ph__clusters_meet(ph_hub *h, ph_member *m, const ph_status *theirs)
   }
   if (PH_BROKEN(CLUSTER)) return PH_ADMIT;
   ph_status mine = ph__own_status(h, m);
-  if (ph__restore_conflicts(h, &mine, theirs)) return ph__restore_refuse(h, m, theirs);
+  if (ph__restore_conflicts(h, &mine, theirs)) return meet_across_restore(h, m, &mine, theirs);
   if (!mine.roster || !theirs->roster) return meet_without_roster(h, m, &mine, theirs);
   return meet_with_rosters(h, m, &mine, theirs);
 }
@@ -340,6 +352,7 @@ int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r, ph_admission
 
 bool ph__is_refused(const ph_hub *h) {
   if (h->durable.founding.choose_at || ph__awaits_twin(h) || ph__restore_is_refused(h)) return true;
+  if (ph__load_blocks(h)) return true;
   if (h->members.others > 0) return false;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->refuses_for_good) return true;

@@ -1,4 +1,5 @@
 /* When the cluster, the roster and the table are reviewed. */
+#include "hub/backup.h"
 #include "hub/durable/membership/private.h"
 #include "hub/internal.h"
 
@@ -10,7 +11,7 @@ static bool is_under_way(const ph_hub *h) {
          d->round.dead_since || d->founding.wanted_at || d->founding.grows_at ||
          d->founding.choose_at || (d->cluster.id && !d->roster.number) ||
          h->members.observed.greet_at || d->founding.restore.step == PH_RESTORE_PENDING ||
-         d->founding.former_id;
+         d->founding.former_id || d->founding.load.wait != PH_RESTORE_NO_WAIT;
 }
 
 static void poll(ph_hub *h) {
@@ -55,7 +56,7 @@ void ph__durable_tick(ph_hub *h) {
   const ph_peers *all = &h->durable.peers;
   look_at_unattended(h);
   if (!h->durable.roster.number || h->self.leaving) return;
-  ph__peers_sweep(h);
+  if (h->durable.founding.load.step == PH_LOAD_NONE) ph__peers_sweep(h); /* loaders must stay */
   uint32_t slot = (uint32_t)(ph_random64(h->env) % all->slots);
   PH_EACH(ph_peer, p, &all->all, all) {
     if (p->slot != slot || p == all->self) continue;
@@ -73,6 +74,7 @@ static void look_at_imports(ph_hub *h) {
 }
 
 void ph__membership_view(ph_hub *h) {
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) ph__peer_learn_horizon(h, p, p->held_horizon);
   if (h->view.agreed) look_at_imports(h);
   if (h->view.agreed) look_at_unattended(h);
   ph__membership_changed(h);

@@ -2,6 +2,7 @@
 #ifndef PH_HUB_DURABLE_MEMBERSHIP_H
 #define PH_HUB_DURABLE_MEMBERSHIP_H
 
+#include "hub/backup.h"
 #include "hub/durable/backend/directory.h"
 #include "hub/durable/paxos/paxos.h"
 
@@ -28,9 +29,25 @@ typedef struct ph_restore {
   ph_restore_step step;       /* stored */
   bool was_refused;           /* see ph__restore_is_refused */
   bool is_awaited;            /* by this empty node */
+  bool lacks_founders;        /* the cluster has never had its founding_size; stored */
+  bool admitted_late_founder; /* at the last check */
+  bool is_late;               /* this node waits until it may join without its states */
   size_t imports;             /* at the last check */
   uint64_t stalls_at, log_at; /* ns */
 } ph_restore;
+
+typedef enum ph_load_step { /* of a restore into running nodes: see loading.c */
+                            PH_LOAD_NONE,
+                            PH_LOAD_UNDER_WAY, /* a restart finds it interrupted */
+                            PH_LOAD_INTERRUPTED,
+                            PH_LOAD_STORED /* this node's disk has the whole backup */
+} ph_load_step;
+
+typedef struct ph_load {
+  ph_load_step step;
+  ph_restore_wait wait; /* at the last check */
+  uint64_t log_at;      /* ns */
+} ph_load;
 
 typedef struct ph_own_identity {
   bool is_clone;          /* this node's storage is marked as a copy, and the hub is about to end */
@@ -39,6 +56,7 @@ typedef struct ph_own_identity {
 
 typedef struct ph_founding {
   ph_restore restore;
+  ph_load load;
   uint64_t former_id;    /* of a renamed storage, while the original may yet appear; 0: none */
   uint64_t at, previous; /* see ph_status */
   uint64_t grows_at;     /* see look_at_growth, ns; 0: it is not about to */
@@ -164,10 +182,24 @@ bool ph__is_outsider(const ph_hub *h, const ph_member *m);
 /* Decides on a member that greets with this field. */
 int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r,
                        ph_admission *out) PH_MUST_CHECK;
-bool ph__is_refused(const ph_hub *h); /* its storage belongs to another cluster: it runs nothing */
+bool ph__is_refused(const ph_hub *h); /* it runs nothing, because of its storage */
 
 /* ---- restored.c */
 void ph__restore_enter(ph_hub *h, ph_restore_step step);
+
+/* True if a restored node with the first status may join that cluster without its states. */
+bool ph__restore_is_late(const ph_status *node, const ph_status *cluster);
+ph_admission ph__restore_defer(ph_hub *h, ph_member *m, const ph_status *theirs); /* if late */
+void ph__restore_discard(ph_hub *h, const ph_member *m);                          /* likewise */
+
+/* ---- loading.c */
+uint64_t ph__load_flags(const ph_hub *h); /* for the status */
+bool ph__load_blocks(const ph_hub *h); /* An unfinished restore keeps all children from running. */
+ph_restore_wait ph__load_wait(const ph_hub *h); /* while it does */
+void ph__load_look(ph_hub *h);
+void ph__w_load_mark(const ph_hub *h, ph_buf *b);           /* two fields */
+int ph__r_load_mark(ph_hub *h, ph_reader *r) PH_MUST_CHECK; /* after the list of peers */
+void ph__load_recognise(ph_hub *h);                         /* once the storage is read */
 
 /* ---- record.c */
 /* Appends the messages of a record to `value`; none if the record is to be removed. */

@@ -3,9 +3,10 @@
 #include "hub/internal.h"
 
 enum { CLUSTER_FIELDS = 9 + PH_VOTE_FIELDS };
-enum { OPTIONAL_FIELDS = 2 + PH_UPTIME_FIELDS };
+enum { OPTIONAL_FIELDS = 2 + PH_UPTIME_FIELDS, LOAD_MARK_FIELDS = 2 };
 enum { RESTORE_SHIFT = 8, RESTORE_MASK = 3 }; /* the ph_restore_step among these flags: */
 enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16, NEWCOMER = 32 };
+enum { LACKS_FOUNDERS = 64 };
 
 static void pack_cluster(const ph_hub *h, ph_buf *b) {
   const ph_durable *d = &h->durable;
@@ -13,13 +14,16 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   const ph_founding *c = &d->founding;
   if (!cluster->id) return;
   bool awaits_vote = c->is_newcomer && ph__roster_size(h) > 0;
-  ph__stored_head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + OPTIONAL_FIELDS);
+  bool is_marked = c->load.step != PH_LOAD_NONE;
+  ph__stored_head(h, b, PH_S_CLUSTER,
+                  CLUSTER_FIELDS + OPTIONAL_FIELDS + (is_marked ? LOAD_MARK_FIELDS : 0));
   ph_w_uint(b, cluster->id);
   ph_w_uint(b, c->at);
   ph_w_uint(b, c->previous);
   ph_w_uint(b, (c->previous_lost ? PREVIOUS_LOST : 0) | (cluster->used ? USED : 0) |
                    (c->grown ? GROWN : 0) | (c->hasty ? HASTY : 0) |
                    (d->cluster.is_closed ? CLOSED : 0) | (awaits_vote ? NEWCOMER : 0) |
+                   (c->restore.lacks_founders ? LACKS_FOUNDERS : 0) |
                    (unsigned)c->restore.step << RESTORE_SHIFT);
   ph_w_uint(b, d->registers.counter);
   ph_w_uint(b, d->roster.number);
@@ -30,6 +34,7 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   ph_w_uint(b, h->members.required_release);
   ph__uptime_write(h, b);
   ph__w_horizons(h, b, true);
+  if (is_marked) ph__w_load_mark(h, b);
 }
 
 void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n, ph_buf *value) {
@@ -46,7 +51,8 @@ static int read_optional_fields(ph_hub *h, ph_reader *r) {
   ph_reader uptime = *r; /* the merge may leave some of it unread */
   int err = ph__uptime_merge(h, &uptime);
   for (int i = 0; i < PH_UPTIME_FIELDS && !err; i++) err = ph_r_skip(r);
-  return err || !ph_reader_left(r) ? err : ph__r_horizons(h, r);
+  if (!err && ph_reader_left(r)) err = ph__r_horizons(h, r);
+  return err || !ph_reader_left(r) ? err : ph__r_load_mark(h, r);
 }
 
 /* Of several storages, the roster of the first that has the highest one counts. */
@@ -78,6 +84,7 @@ static int read_cluster(ph_hub *h, ph_reader *r) {
   c->grown = flags & GROWN;
   c->hasty = flags & HASTY;
   c->restore.step = (ph_restore_step)(flags >> RESTORE_SHIFT & RESTORE_MASK);
+  c->restore.lacks_founders = flags & LACKS_FOUNDERS;
   ph__cluster_loaded(h, cluster->used || flags & USED, flags & CLOSED);
   ph_ballot promised = {0};
   int err = ph__r_stored_roster(h, r);
@@ -106,6 +113,7 @@ int ph__durable_loaded(ph_hub *h) {
   ph__peers_loaded(h);
   if (ph__store_loaded(h)) return PH_EDAMAGED;
   ph__restore_recognise(h);
+  ph__load_recognise(h);
   h->durable.round.promised_at = ph_now(h->env);
   ph__cluster_unstored(h);
   return 0;

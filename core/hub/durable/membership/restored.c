@@ -38,9 +38,18 @@ void ph__restore_recognise(ph_hub *h) {
     ph__restore_enter(h, PH_RESTORE_PENDING);
 }
 
+/* Without its quorum, a cluster may be the survivor of one that is being restored again. */
+static bool admits_late_founder(const ph_hub *h) {
+  if (!h->durable.founding.restore.lacks_founders || !h->durable.roster.number) return false;
+  return !ph__partitioned(&h->self) && 2 * (h->members.others + 1) > h->cfg.founding_size;
+}
+
 uint64_t ph__restore_flags(const ph_hub *h) {
-  if (is_pending(h)) return PH_IS_FROM_BACKUP | PH_RESTORE_IS_PENDING;
-  return h->durable.founding.restore.step == PH_RESTORE_DONE ? PH_IS_FROM_BACKUP : 0;
+  uint64_t flags = ph__load_flags(h);
+  if (h->durable.founding.restore.step != PH_RESTORE_NONE) flags |= PH_IS_FROM_BACKUP;
+  if (is_pending(h)) flags |= PH_RESTORE_IS_PENDING;
+  if (admits_late_founder(h)) flags |= PH_ADMITS_LATE_FOUNDER;
+  return flags;
 }
 
 /* ---- Other clusters */
@@ -52,6 +61,7 @@ static uint64_t origin_of(const ph_status *s) {
 
 uint64_t ph__restore_leave_cluster(ph_hub *h) {
   ph_status mine = ph__own_status(h, NULL);
+  h->durable.founding.restore.lacks_founders = is_pending(h); /* until they are counted */
   if (is_pending(h)) return origin_of(&mine);
   ph__restore_enter(h, PH_RESTORE_NONE);
   return 0;
@@ -89,8 +99,7 @@ static void log_conflict(const ph_hub *h, const ph_member *m) {
 }
 
 /* A restored node must not stop a working one, and an unused cluster gives way later. */
-ph_admission ph__restore_refuse(ph_hub *h, ph_member *m, const ph_status *theirs) {
-  if (!m->refuses) log_conflict(h, m);
+static ph_admission refuse(ph_hub *h, ph_member *m, const ph_status *theirs) {
   m->refuses = true;
   if (is_pending(h))
     m->refuses_for_good = theirs->flags & (PH_IS_USED | PH_IS_FROM_BACKUP);
@@ -99,6 +108,12 @@ ph_admission ph__restore_refuse(ph_hub *h, ph_member *m, const ph_status *theirs
   m->foreign = (ph_foreign){.cluster = theirs->cluster};
   h->durable.founding.restore.was_refused |= ph__restore_is_refused(h);
   return PH_REFUSE;
+}
+
+ph_admission ph__restore_refuse(ph_hub *h, ph_member *m, const ph_status *theirs) {
+  if (!m->refuses) log_conflict(h, m);
+  h->durable.founding.restore.is_late = false;
+  return refuse(h, m, theirs);
 }
 
 bool ph__restore_is_refused(const ph_hub *h) {
@@ -112,9 +127,50 @@ bool ph__restore_excludes_empty(uint64_t flags) {
   return flags & PH_RESTORE_IS_PENDING && !PH_BROKEN(RESTORE_EMPTY);
 }
 
+/* ---- Founders that start late */
+
+/* A storage that has never left its origin has nothing but the file's data. */
+bool ph__restore_is_late(const ph_status *node, const ph_status *cluster) {
+  bool is_untouched = node->flags & PH_RESTORE_IS_PENDING && !node->previous && !node->roster;
+  bool has_same_origin = origin_of(node) == origin_of(cluster);
+  return is_untouched && has_same_origin && cluster->flags & PH_ADMITS_LATE_FOUNDER;
+}
+
+ph_admission ph__restore_defer(ph_hub *h, ph_member *m, const ph_status *theirs) {
+  h->durable.founding.restore.is_late = true;
+  return refuse(h, m, theirs);
+}
+
+/* The starts stay: they are those of the cluster, which also knows which of them have ended. */
+void ph__restore_discard(ph_hub *h, const ph_member *m) {
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: the cluster of %s was founded from the same backup without this node, which "
+          "deletes its restored states and joins as an empty node",
+          h->id, m->node->name);
+  for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    while (reg->copies) ph__copy_drop(h, reg->copies);
+    ph__row_dirty(h, reg->row);
+  }
+}
+
+static void look_at_founders(ph_hub *h) {
+  ph_founding *c = &h->durable.founding;
+  if (!c->restore.lacks_founders) return;
+  size_t members = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    members += p->voter || p == h->durable.peers.self || (p->member && ph__peer_of(h, p->member));
+  if (members >= h->cfg.founding_size && !PH_BROKEN(RESTORE_LATE)) {
+    c->restore.lacks_founders = false;
+    ph__cluster_unstored(h);
+  }
+  bool admits = admits_late_founder(h);
+  if (admits && !c->restore.admitted_late_founder && !c->greets) ph__greet_outsiders(h);
+  c->restore.admitted_late_founder = admits;
+}
+
 /* ---- From the founding until the states have their pairs */
 
-/* A restored node that comes later is refused, and a node that is still away may be a survivor. */
+/* A node that is still away may be a survivor. */
 bool ph__restore_awaits_founders(const ph_hub *h) {
   if (!is_pending(h)) return false;
   if ((ph_now(h->env) - h->born) / PH_MS(1) >= h->cfg.founding_timeout) return false;
@@ -153,6 +209,7 @@ void ph__restore_look(ph_hub *h) {
     ph__kick(h);
   }
   if (ph_hub_restore_wait(h) == PH_RESTORE_AWAITS_FOUNDERS) log_wait(h);
+  look_at_founders(h);
   if (!is_pending(h) || !h->durable.roster.number || !has_two_copies_of_all(h)) return;
   ph__restore_enter(h, PH_RESTORE_DONE);
   if (!c->greets) c->greets = PH_GREET_OUTSIDERS;
@@ -161,8 +218,10 @@ void ph__restore_look(ph_hub *h) {
 ph_restore_wait ph_hub_restore_wait(const ph_hub *h) {
   const ph_founding *c = &h->durable.founding;
   if (c->choose_at && c->restore.is_awaited) return PH_RESTORE_EXCLUDES_NODE;
+  if (ph__load_blocks(h)) return ph__load_wait(h);
   if (!is_pending(h)) return PH_RESTORE_NO_WAIT;
-  if (ph__restore_is_refused(h)) return PH_RESTORE_IS_REFUSED;
+  if (ph__restore_is_refused(h))
+    return c->restore.is_late ? PH_RESTORE_IS_LATE : PH_RESTORE_IS_REFUSED;
   if (!h->durable.roster.number) return PH_RESTORE_AWAITS_FOUNDERS;
   return h->members.others ? PH_RESTORE_AWAITS_PAIRS : PH_RESTORE_NO_WAIT;
 }

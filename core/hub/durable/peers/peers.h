@@ -33,8 +33,15 @@ enum {                          /* flags of a status */
 };
 
 enum { /* further flags of a status: see ph_restore_step */
+       PH_ADMITS_LATE_FOUNDER = 1 << 23,
        PH_IS_FROM_BACKUP = 1 << 24,
        PH_RESTORE_IS_PENDING = 1 << 25
+};
+
+enum { /* likewise: see ph_load_step */
+       PH_LOAD_IS_UNDER_WAY = 1 << 28,
+       PH_LOAD_IS_INTERRUPTED = 1 << 29,
+       PH_LOAD_IS_STORED = 1 << 30
 };
 
 enum { PH_IS_CATCHING_UP = 1 << 26 };  /* likewise: see ph_catch_up */
@@ -83,6 +90,7 @@ typedef struct ph_peer_membership {
   uint8_t vote;                /* ph_ballot_answer, in this node's round */
   bool has_tombstones;         /* it has stored those of the purge under way, */
   uint64_t barrier_generation; /* which were sent in this generation */
+  bool is_loader;              /* of this node's unfinished restore: see loading.c */
 } ph_peer_membership;
 
 /* Only ph__peer_bury changes it, and never backwards. */
@@ -102,6 +110,7 @@ typedef struct ph_peer { /* a member of the hub, present or past; or this node *
   uint64_t generation;   /* when messages to it may last have been lost or ignored */
   uint64_t named_at;     /* when a claim or the roster was last seen to name it, ns */
   uint64_t last_release; /* that it ran when this node last lost it; 0: unknown */
+  uint64_t held_horizon; /* it counts once the peer's registry is here; 0: none */
   bool named;            /* so it was at the last sweep, or it has been present since */
   uint8_t life;          /* ph_peer_life */
   bool lost;             /* it is absent, and has not said that it leaves */

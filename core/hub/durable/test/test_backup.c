@@ -532,6 +532,182 @@ static void founders_may_start_late_and_crash_at_the_founding(void **state) {
   }
 }
 
+/* ---- Founders that start late */
+
+static void start_as_three(sc *s, const char *nodes) {
+  s->w->config.founding_size = 3;
+  sc_restart(s, nodes);
+}
+
+/* Nodes 0 and 1 have founded the cluster, and have counted on. Node 2 is restored and down. */
+static sc *founded_without_node_2(void) {
+  sc *s = backed_up(SC_TWO_OF_THREE);
+  restore(s, "012", IDENTITY);
+  start_as_three(s, "01");
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  hs_ms(s->w, 1000);
+  return s;
+}
+
+static bool has_no_imports(hs *w, void *arg) {
+  (void)arg;
+  return w->n[2].hub->durable.registers.imports == 0;
+}
+
+static void a_late_founder_joins_without_its_states(void **state) {
+  (void)state;
+  for (int outage = 0; outage < 2; outage++) {
+    sc *s = founded_without_node_2();
+    if (outage) sc_crash(s, "01");
+    start_as_three(s, outage ? "201" : "2");
+    assert_true(hs_until(s->w, has_no_imports, NULL, SC_PATIENCE_MS));
+    assert_int_equal(s->w->n[2].hub->durable.roster.number, 0);
+    assert_all_read(s, SAVED + 1);
+    sc_free(s);
+  }
+}
+
+static void a_cluster_that_was_complete_admits_no_late_founder(void **state) {
+  (void)state;
+  sc *s = founded_without_node_2();
+  start_as_three(s, "2");
+  assert_all_read(s, SAVED + 1);
+  hs_ms(s->w, 1000);
+  sc_crash(s, "012");
+  restore(s, "2", IDENTITY);
+  start_as_three(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(wait_of(s, 2), PH_RESTORE_IS_REFUSED);
+  assert_false(has_no_imports(s->w, NULL));
+  sc_free(s);
+}
+
+/* The operator returns to the backup, and has forgotten to stop node 1. */
+static void a_survivor_without_a_quorum_admits_no_late_founder(void **state) {
+  (void)state;
+  sc *s = founded_without_node_2();
+  sc_crash(s, "0");
+  hs_ms(s->w, SC_SILENCE_MS);
+  restore(s, "0", IDENTITY);
+  start_as_three(s, "02");
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 3; i += 2) assert_int_equal(wait_of(s, i), PH_RESTORE_IS_REFUSED);
+  sc_free(s);
+}
+
+static void a_late_founder_needs_the_same_file(void **state) {
+  (void)state;
+  sc *s = founded_without_node_2();
+  restore(s, "2", OTHER_IDENTITY);
+  start_as_three(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(wait_of(s, 2), PH_RESTORE_IS_REFUSED);
+  sc_free(s);
+}
+
+/* ---- The marks of a restore into running nodes */
+
+static void flush(sc *s, int node) {
+  ph_hub_flush(s->w->n[node].hub);
+  assert_true(hs_until(s->w, is_flushed, s->w->n[node].hub, SC_PATIENCE_MS));
+}
+
+/* Three empty nodes, of which these have stored their marks. */
+static sc *marked(const char *strategy, const char *nodes) {
+  sc *s = backed_up(strategy);
+  uint64_t ids[3];
+  for (int i = 0; i < 3; i++) hs_disk_wipe(&s->w->n[i].disk);
+  start_as_three(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 3; i++) ids[i] = ph_hub_pause_status(s->w->n[i].hub).id;
+  for (; *nodes; nodes++) {
+    assert_int_equal(ph_hub_begin_load(s->w->n[*nodes - '0'].hub, ids, 3), 0);
+    flush(s, *nodes - '0');
+  }
+  hs_ms(s->w, 100);
+  return s;
+}
+
+static void load(sc *s, const char *nodes) {
+  ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
+  for (; *nodes; nodes++) {
+    ph_hub *h = s->w->n[*nodes - '0'].hub;
+    assert_true(ph_hub_may_load(h));
+    assert_int_equal(ph_hub_restore(h, entries, IDENTITY, *nodes == '0'), 0);
+    flush(s, *nodes - '0');
+    assert_true(ph_hub_end_load(h, PH_LOAD_HAS_SUCCEEDED));
+    flush(s, *nodes - '0');
+  }
+}
+
+static void marked_nodes_serve_nothing_until_all_have_loaded(void **state) {
+  (void)state;
+  for (int i = 0; i < 2; i++) {
+    sc *s = marked(i ? SC_NO_QUORUM : SC_TWO_OF_THREE, "012");
+    load(s, "0");
+    hs_ms(s->w, 100);
+    sc_crash(s, "012");
+    start_as_three(s, "12");
+    assert_int_equal(sc_call(s, 1, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
+    assert_int_equal(wait_of(s, 1), PH_RESTORE_AWAITS_LOADERS);
+    start_as_three(s, "0");
+    assert_int_equal(sc_call(s, 0, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
+    for (int node = 0; node < 3; node++)
+      assert_int_equal(wait_of(s, node), PH_RESTORE_IS_INTERRUPTED);
+    sc_free(s);
+  }
+}
+
+/* Node 2 hears nothing of the others' loads, and they may have served meanwhile. */
+static void a_loader_learns_of_the_end_from_a_member(void **state) {
+  (void)state;
+  sc *s = marked(SC_TWO_OF_THREE, "012");
+  load(s, "2");
+  hs_ms(s->w, 100);
+  sc_crash(s, "2");
+  load(s, "01");
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  sc_crash(s, "01");
+  start_as_three(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(wait_of(s, 2), PH_RESTORE_AWAITS_LOADERS);
+  start_as_three(s, "01");
+  assert_all_read(s, SAVED + 1);
+  sc_free(s);
+}
+
+static void a_majority_that_has_loaded_goes_on_without_a_lost_directory(void **state) {
+  (void)state;
+  for (int loaded = 1; loaded <= 2; loaded++) {
+    sc *s = marked(SC_TWO_OF_THREE, "012");
+    load(s, loaded == 1 ? "0" : "01");
+    if (loaded == 1) restart_empty(s, "1");
+    restart_empty(s, "2");
+    hs_ms(s->w, SC_SILENCE_MS);
+    if (loaded == 1) assert_int_equal(wait_of(s, 0), PH_RESTORE_IS_INTERRUPTED);
+    if (loaded == 1) assert_int_equal(wait_of(s, 2), PH_RESTORE_EXCLUDES_NODE);
+    if (loaded == 2) assert_all_read(s, SAVED);
+    sc_free(s);
+  }
+}
+
+/* The others restart before they get a mark, and so know nothing of the restore. */
+static void a_lone_mark_stops_no_cluster_that_has_served(void **state) {
+  (void)state;
+  sc *s = marked(SC_TWO_OF_THREE, "2");
+  assert_int_equal(wait_of(s, 0), PH_RESTORE_AWAITS_OTHERS);
+  sc_crash(s, "012");
+  start_as_three(s, "01");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 1);
+  start_as_three(s, "2");
+  assert_all_read(s, 1);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_export_keeps_no_rows_of_sleepers),
@@ -554,6 +730,14 @@ int main(void) {
       cmocka_unit_test(a_restored_cluster_refuses_the_original),
       cmocka_unit_test(a_restore_into_running_nodes_refuses_a_survivor_too),
       cmocka_unit_test(founders_may_start_late_and_crash_at_the_founding),
+      cmocka_unit_test(a_late_founder_joins_without_its_states),
+      cmocka_unit_test(a_cluster_that_was_complete_admits_no_late_founder),
+      cmocka_unit_test(a_survivor_without_a_quorum_admits_no_late_founder),
+      cmocka_unit_test(a_late_founder_needs_the_same_file),
+      cmocka_unit_test(marked_nodes_serve_nothing_until_all_have_loaded),
+      cmocka_unit_test(a_loader_learns_of_the_end_from_a_member),
+      cmocka_unit_test(a_majority_that_has_loaded_goes_on_without_a_lost_directory),
+      cmocka_unit_test(a_lone_mark_stops_no_cluster_that_has_served),
   };
   ph_env env;
   ph_env_real(&env);

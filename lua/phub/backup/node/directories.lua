@@ -9,6 +9,18 @@ local FLUSH_SHARE = 5 / 6 -- of a pause. The rest is for the answer
 local PART_BYTES = 256 << 10
 local FOUNDING_MS, ANSWER_MS, POLL_MS = 15000, 5000, 2
 
+---@param is_done fun(): boolean
+---@param ms number
+---@return boolean
+local function await(is_done, ms)
+  local deadline = core.now() + ms
+  while not is_done() do
+    if core.now() >= deadline then return false end
+    core.sleep(POLL_MS)
+  end
+  return true
+end
+
 ---@param hub string
 ---@param ms number
 ---@return true?, phub.error?
@@ -125,12 +137,54 @@ function steps.stage(session, identity)
   return flush(session.hub, RESTORE_PAUSE_MS)
 end
 
-function steps.hold(session, members) return pause(session, members, RESTORE_PAUSE_MS) end
+---@param hub string
+---@return boolean?
+local function is_empty(hub) return (core.backup_status(hub) or {}).is_empty end
 
-function steps.load(session, identity, is_first)
-  local ok, err = core.restore_hub(session.hub, sessions.take_upload(session), identity, is_first)
+--- A coordinator that marks the nodes gives its name. Any other one checks the hub only with the first load.
+function steps.hold(session, members, coordinator)
+  local ok, err = pause(session, members, RESTORE_PAUSE_MS)
+  if not ok or not coordinator then return ok, err end
+  session.coordinator = coordinator
+  if is_empty(session.hub) then return true end
+  return nil, core.error("storage_in_use", "the hub has children")
+end
+
+--- From now on the node runs no child until the restore has finished: see core/hub/durable/membership/loading.c.
+function steps.mark(session, loaders)
+  local ok, err = core.restore_begin_load(session.hub, loaders)
   if not ok then return nil, err end
+  session.has_mark = true
   return flush(session.hub, RESTORE_PAUSE_MS)
+end
+
+function steps.confirm(session)
+  if await(function() return core.restore_may_load(session.hub) end, ANSWER_MS) then return true end
+  return nil, core.error("timeout", "it has not heard from all members")
+end
+
+--- Calls that arrive after the marks wait for the restored children, and so do not count against an empty hub.
+function steps.load(session, identity, is_first)
+  local needs_empty_hub = is_first and not session.has_mark
+  local ok, err = core.restore_hub(session.hub, sessions.take_upload(session), identity, is_first, needs_empty_hub)
+  if ok then ok, err = flush(session.hub, RESTORE_PAUSE_MS) end
+  if err and session.has_mark and not is_empty(session.hub) then return nil, core.error("incomplete", err.message) end
+  if not ok or not session.has_mark then return ok, err end
+  session.has_mark = false
+  local was_under_way = core.restore_end_load(session.hub, "succeeded")
+  if not was_under_way then return nil, core.error("exit", "the hub has restarted") end
+  return flush(session.hub, RESTORE_PAUSE_MS)
+end
+
+---@param outcome "succeeded"|"cancelled"|"failed"
+function steps.finish(session, outcome)
+  if session.has_mark then core.restore_end_load(session.hub, outcome) end
+  session.has_mark = false
+  session.coordinator = nil
+  steps.resume(session)
+  local function is_ready() return (core.backup_status(session.hub) or {}).is_ready end
+  if outcome ~= "failed" then await(is_ready, ANSWER_MS) end
+  return true
 end
 
 --- Runs a step on these nodes at once.
@@ -155,14 +209,36 @@ function directories.snapshot(id, plan, pause_ms, unflushed)
   return are_open and have_paused, err or problem
 end
 
+---@param err? phub.error  of a step that precedes all loads, or of the first load
+---@return phub.error?  `incomplete`: some nodes may have changed
+local function classify(err)
+  local is_refusal = not err or err.code == "storage_in_use" or err.code == "malformed"
+  if is_refusal then return err end
+  return core.error("incomplete", err.message)
+end
+
+--- This node comes last, and even after an error. So whichever node dies with the first mark, another has one too.
+---@param id string
+---@param plan phub.backup.plan
+---@return true?, phub.error?
+local function mark_all(id, plan)
+  local others, own = {}, {}
+  for _, node in ipairs(plan.nodes) do table.insert(node == core.node_self() and own or others, node) end
+  local _, err = on_all(others, RESTORE_PAUSE_MS, id, "mark", plan.loaders)
+  local _, own_err = on_all(own, RESTORE_PAUSE_MS, id, "mark", plan.loaders)
+  err = err or own_err
+  if not err then _, err = on_all(plan.nodes, 2 * ANSWER_MS, id, "confirm") end
+  return not err or nil, classify(err)
+end
+
 ---@param id string
 ---@param nodes string[]
 ---@param identity integer
----@return true?, phub.error?  `incomplete`: some nodes may have changed
+---@return true?, phub.error?
 local function load_all(id, nodes, identity)
   local ok, err = on_all({ nodes[1] }, RESTORE_PAUSE_MS, id, "load", identity, true)
-  if err and (err.code == "storage_in_use" or err.code == "malformed") then return nil, err end
-  if ok then ok, err = on_all({ table.unpack(nodes, 2) }, RESTORE_PAUSE_MS, id, "load", identity, false) end
+  if not ok then return nil, classify(err) end
+  ok, err = on_all({ table.unpack(nodes, 2) }, RESTORE_PAUSE_MS, id, "load", identity, false)
   return ok, err and core.error("incomplete", err.message)
 end
 
@@ -172,7 +248,19 @@ end
 ---@return true?, phub.error?
 function directories.stage(id, nodes, identity) return on_all(nodes, RESTORE_PAUSE_MS, id, "stage", identity) end
 
---- Loads the entries that each member has been sent. No child opens its register before all members have them.
+--- For a cluster with a node of 0.7.0, which cannot store a mark. Only the pause keeps the children from running.
+---@param id string
+---@param plan phub.backup.plan
+---@param identity integer
+---@return true?, phub.error?
+local function restore_without_marks(id, plan, identity)
+  local ok, err = on_all(plan.nodes, ANSWER_MS, id, "hold", plan.members)
+  if ok then ok, err = load_all(id, plan.nodes, identity) end
+  on_all(plan.nodes, ANSWER_MS, id, "resume")
+  return ok, err
+end
+
+--- Loads the entries that each member has been sent. No child runs before all members have stored them.
 ---@param id string
 ---@param plan phub.backup.plan
 ---@param identity integer
@@ -180,9 +268,14 @@ function directories.stage(id, nodes, identity) return on_all(nodes, RESTORE_PAU
 function directories.restore(id, plan, identity)
   local nodes = plan.nodes
   local ok, err = on_all(nodes, FOUNDING_MS + ANSWER_MS, id, "found")
-  if ok then ok, err = on_all(nodes, ANSWER_MS, id, "hold", plan.members) end
+  if not ok then return nil, err end
+  if not plan.loaders then return restore_without_marks(id, plan, identity) end
+  ok, err = on_all(nodes, ANSWER_MS, id, "hold", plan.members, core.node_self())
+  if ok then ok, err = mark_all(id, plan) end
   if ok then ok, err = load_all(id, nodes, identity) end
-  on_all(nodes, ANSWER_MS, id, "resume")
+  local outcome = "succeeded"
+  if err then outcome = err.code == "incomplete" and "failed" or "cancelled" end
+  on_all(nodes, 2 * ANSWER_MS, id, "finish", outcome)
   return ok, err
 end
 

@@ -35,6 +35,8 @@ function questions.hubs()
     if status then
       status.stages_bodies = true
       status.writes_several = true
+      status.marks_restores = true
+      status.restore_wait = core.restore_wait(hub)
       status.time = core.wall()
     end
     all[hub.hub_id] = status
@@ -48,7 +50,7 @@ function questions.open(_, id, hub, piece_bytes, format)
 end
 
 function questions.close(_, id)
-  sessions.close(id)
+  sessions.release(id)
   return true
 end
 

@@ -5,13 +5,16 @@ local core = require "phub.core"
 local SURVEY_MS = 2000
 local PIECE_BYTES = 1 << 20
 local WINDOW_BYTES = 4 << 20 -- the credit of a link between nodes
+local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty their directories, and restore again"
 
----@class phub.backup.status  of a hub on one node. The fields after the first seven need a directory
+---@class phub.backup.status  of a hub on one node. The fields after the first nine need a directory
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
 ---@field stages_bodies? true  since 0.7.0
 ---@field writes_several? true  the step `write` takes several requests; after 0.7.0
+---@field marks_restores? true  it has the steps `mark` and `confirm`; after 0.7.0
+---@field restore_wait? string  see core.restore_wait; after 0.7.0
 ---@field time integer  the node's clock
 ---@field is_ready boolean
 ---@field is_current? boolean
@@ -32,6 +35,7 @@ local WINDOW_BYTES = 4 << 20 -- the credit of a link between nodes
 ---@field stages_bodies? true  all nodes can store the bodies of segments ahead of a restore
 ---@field is_upgraded? true  the command of 0.7.0 refuses a restore without it
 ---@field members integer  the sum of their ids
+---@field loaders? integer[]  those ids, if all members can mark a restore
 ---@field piece_bytes integer
 ---@field window_bytes? integer  the most that the command may transfer at once; after 0.7.0
 ---@field writes_several? true  as in the status of the node that has the database
@@ -103,6 +107,9 @@ end
 ---@return phub.error?
 local function check_members(plan, statuses, is_backup)
   for _, node in ipairs(plan.nodes) do
+    if statuses[node].restore_wait == "interrupted" then return core.error("incomplete", INTERRUPTED) end
+  end
+  for _, node in ipairs(plan.nodes) do
     if not statuses[node].is_ready then
       return core.error("busy", ("hub %s is not ready on %s; see phub status"):format(plan.hub, node))
     end
@@ -135,6 +142,18 @@ local function add_node(plan, node, status)
   end
 end
 
+---@param plan phub.backup.plan
+---@param statuses table<string, phub.backup.status>
+---@return integer[]?
+local function list_loaders(plan, statuses)
+  local ids = {}
+  for i, node in ipairs(plan.nodes) do
+    if not statuses[node].marks_restores then return nil end
+    ids[i] = statuses[node].id
+  end
+  return ids
+end
+
 ---@param wanted? string  the hub's id
 ---@param is_backup? boolean  a restore needs all nodes
 ---@return phub.backup.plan?, phub.error?
@@ -159,6 +178,7 @@ return function(wanted, is_backup)
   if plan.has_database then return plan end
   err = check_members(plan, statuses, is_backup)
   if err then return nil, err end
+  plan.loaders = list_loaders(plan, statuses)
   plan.unflushed = {}
   for _, node in ipairs(plan.nodes) do plan.unflushed[node] = statuses[node].backs_up_unflushed or nil end
   return plan

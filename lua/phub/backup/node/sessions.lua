@@ -2,10 +2,12 @@
 -- since its command has died.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local monitors = require "phub.peer.monitors"
 
 local sessions = {}
 
 local IDLE_MS, POLL_MS = 60000, 1000
+local COORDINATED_IDLE_MS = 300000 -- longer than two steps of a restore on other nodes
 
 ---@class phub.backup.source
 ---@field read fun(self: phub.backup.source): (string|false)?, phub.error?  the next part; false at the end
@@ -21,19 +23,55 @@ local IDLE_MS, POLL_MS = 60000, 1000
 ---@field failed_write? string  which the snapshot lacks
 ---@field resource? { close: fun(self: any) }
 ---@field pause? integer  see core/hub/backup.h
+---@field coordinator? string  the node that is finishing a restore, which needs the command no longer
+---@field has_mark? boolean  of a restore that is under way on this node
+---@field is_released? boolean  its command or its coordinator has gone
 ---@field users integer  questions that are being answered
 ---@field used_at number
 
 local open = {} ---@type table<string, phub.backup.session>
 
 ---@param id string
-function sessions.close(id)
+local function close(id)
   local session = open[id]
-  if not session then return end
   open[id] = nil
   session.bodies = {} -- nobody would discard what a waiting step stages
+  if session.has_mark then core.restore_end_load(session.hub, "failed") end
   if session.pause then core.backup_resume(session.hub, session.pause) end
   if session.resource then session.resource:close() end
+end
+
+--- The command has ended. A session with a coordinator stays open until that node is done.
+---@param id string
+function sessions.release(id)
+  local session = open[id]
+  if not session then return end
+  session.is_released = true
+  if not session.coordinator then close(id) end
+end
+
+---@param session phub.backup.session
+---@return boolean
+local function is_over(session)
+  if session.users > 0 then return false end
+  local idle_ms = core.now() - session.used_at
+  if session.coordinator then return idle_ms > COORDINATED_IDLE_MS end
+  return session.is_released or idle_ms > IDLE_MS
+end
+
+---@param id string
+---@param session phub.backup.session
+local function watch(id, session)
+  local monitor = monitors.add(function(event, node)
+    if event ~= "nodedown" or node ~= session.coordinator then return end
+    session.coordinator = nil
+    session.is_released = true
+  end)
+  while open[id] == session do
+    if is_over(session) then close(id) end
+    core.sleep(POLL_MS)
+  end
+  monitors.remove(monitor)
 end
 
 ---@param id string
@@ -44,12 +82,7 @@ function sessions.open(id, hub, piece_bytes, format)
   local session = { hub = hub, piece_bytes = piece_bytes, format = format, uploaded = {}, bodies = {}, users = 0,
     used_at = core.now() }
   open[id] = session
-  core.spawn(function()
-    while open[id] == session do
-      if session.users == 0 and core.now() - session.used_at > IDLE_MS then sessions.close(id) end
-      core.sleep(POLL_MS)
-    end
-  end)
+  core.spawn(function() watch(id, session) end)
 end
 
 --- Calls fn(session, ...).

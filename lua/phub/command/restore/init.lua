@@ -3,18 +3,38 @@ local backup_session = require "phub.backup.client.session"
 local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
+local directory = require "phub.command.restore.directory"
 local out = require "phub.command.base.print"
 local pending = require "phub.command.restore.pending"
+local phub = require "phub"
 local points = require "phub.command.base.points"
 local sources = require "phub.backup.client.source"
 
 local READY_MS, RETRY_MS = 15000, 200
 
-local HINTS = {
-  storage_in_use = "a restore needs an empty cluster. If your program starts children by itself, restore with " ..
+local ADVICE = {
+  not_empty = "a restore needs an empty cluster. If your program starts children by itself, restore with " ..
     "--storage before its nodes start",
-  incomplete = "some nodes lack the restored data. Stop all nodes, empty their directories, and restore again",
+  unchanged = "nothing was restored. Start any node that has stopped, and restore again",
+  marked = "the nodes serve all of the backup, or nothing. Start any node that has stopped, and follow the advice " ..
+    "of `phub status`. If it has none, restore again: that is refused if this restore has finished",
+  unmarked = "some nodes may lack the restored data. Stop all nodes, empty their directories, and restore again",
+  database = "the database has all of the backup, or nothing. Restore again: that is refused if it has all",
+  directory = "no node starts from this directory until you restore again, or empty it",
 }
+
+---@alias phub.restore.advice string  what the operator should do after the error
+
+---@param advice phub.restore.advice  for an interruption
+---@param ok? true
+---@param err? phub.error
+---@return true?, phub.error?, phub.restore.advice?
+local function advise(advice, ok, err)
+  if not err then return ok end
+  if err.code == "storage_in_use" then return nil, err, ADVICE.not_empty end
+  local has_changed_nothing = err.code == "busy" or err.code == "malformed"
+  return nil, err, not has_changed_nothing and advice or nil
+end
 
 -- ---- into a running cluster ----------------------------------------------------------------------
 
@@ -50,14 +70,17 @@ end
 
 ---@param remote phub.backup.remote
 ---@param source phub.backup.sorted
----@return true?, phub.error?
+---@return true?, phub.error?, phub.restore.advice?
 local function fill_directories(remote, source)
-  if not remote.plan.is_empty then return nil, core.error("storage_in_use", "the hub has children") end
+  if not remote.plan.is_empty then
+    return nil, core.error("storage_in_use", "the hub has children"), ADVICE.not_empty
+  end
   -- The starts of an earlier restore of this file may have ended here, so their numbers cannot be used again.
   local identity = (">i8"):unpack(core.random_bytes(8))
   local ok, err = send_batches(remote, source, identity)
-  if not ok then return nil, err end
-  return remote:ask("restore", remote.id, remote.plan, identity)
+  if not ok then return advise(ADVICE.unchanged, nil, err) end
+  ok, err = remote:ask("restore", remote.id, remote.plan, identity)
+  return advise(remote.plan.loaders and ADVICE.marked or ADVICE.unmarked, ok, err)
 end
 
 ---@param remote phub.backup.remote
@@ -108,68 +131,71 @@ end
 
 ---@param link phub.command.link
 ---@param source phub.backup.sorted
----@return true?, phub.error?
+---@return true?, phub.error?, phub.restore.advice?
 local function attempt(link, source)
   local remote <close>, err = backup_session.open(link, source.hub)
-  if not remote then return nil, err end
-  return (remote.plan.has_database and fill_database or fill_directories)(remote, source)
+  if not remote then return nil, err, err and err.code == "noconnection" and ADVICE.unchanged or nil end
+  if not remote.plan.has_database then return fill_directories(remote, source) end
+  return advise(ADVICE.database, fill_database(remote, source))
 end
 
 -- The nodes may have been started a moment ago. An attempt that fails with `busy` has changed nothing.
 ---@param given table
 ---@param source phub.backup.sorted
----@return true?, phub.error?
+---@return true?, phub.error?, phub.restore.advice?
 local function fill_cluster(given, source)
   local link, problem = require "phub.command.base.link".open(given.at)
   if not link then return nil, core.error("noconnection", problem) end
   local deadline = core.now() + READY_MS
   while true do
-    local ok, err = attempt(link, source)
-    if not err or err.code ~= "busy" or core.now() >= deadline then return ok, err end
+    local ok, err, advice = attempt(link, source)
+    if not err or err.code ~= "busy" or core.now() >= deadline then return ok, err, advice end
     core.sleep(RETRY_MS)
   end
 end
 
 -- ---- into a storage ------------------------------------------------------------------------------
 
---- The database appears in the directory only when it is complete.
----@param path string
----@param source phub.backup.sorted
----@return true?, phub.error?
-local function fill_directory(path, source)
-  local function failed(problem) return nil, core.error("storage_failed", ("%s: %s"):format(path, problem)) end
-  if core.real_path(path .. "/hub.db") or core.real_path(path .. "/hub.db-wal") then
-    return nil, core.error("storage_in_use", path .. " has a storage already")
-  end
-  local ok, problem = core.make_storage_directory(path)
-  if not ok then return failed(problem) end
-  local lock <close>, why = io.open(path .. "/lock", "w") -- It may count the writes of a database that was removed.
-  if not lock or not core.lock_file(lock) then return failed(why or "it is in use") end
-  local workspace = path .. "/partial"
-  core.remove_storage_directory(workspace) -- of a restore that was killed
-  local _ <close> = setmetatable({}, { __close = function() core.remove_storage_directory(workspace) end })
-  -- 0.5.0 numbers the starts in another order, so its restore of the same file must not pass for this one.
-  local identity = ~source.identity
-  local batches = source:batches("writing to " .. path)
-  local restored, err = core.restore_directory(workspace, source.hub, batches, identity, source.bodies)
-  if not restored then return nil, err end
-  ok, problem = core.publish_file(workspace .. "/hub.db", path .. "/hub.db")
-  if not ok then return failed(problem) end
-  return true
-end
-
 ---@param place string
----@param source phub.backup.sorted
----@return true?, phub.error?
-local function fill_storage(place, source)
-  local checked = { hub_id = source.hub, runs_children = true }
+---@param hub string
+---@return { database?: string, storage_path?: string }?
+---@return phub.error?
+local function parse_storage(place, hub)
+  local checked = { hub_id = hub, runs_children = true }
   local _, err = require "phub.hub.storage".configure(checked, place)
   if err then return nil, err end
-  if not checked.database then return fill_directory(checked.storage_path, source) end
-  local batches = source:batches "writing to the database"
-  local hub, problem = core.backup_import(batches, source.hub, checked.database, source.bodies)
-  if hub then return true end
-  return nil, problem
+  return checked
+end
+
+--- The directory is marked before the file is read, which may take minutes.
+---@param given table
+---@return phub.restore.directory?  nil without an error: the target is no directory
+---@return phub.error?
+local function open_directory(given)
+  if not given.storage or given["dry-run"] then return nil end
+  local storage, err = parse_storage(given.storage, "restore")
+  if not storage or not storage.storage_path then return nil, err end
+  return directory.open(storage.storage_path)
+end
+
+---@param given table
+---@param source phub.backup.sorted
+---@param target? phub.restore.directory
+---@return true?, phub.error?, phub.restore.advice?
+local function fill(given, source, target)
+  local ok, err, advice
+  if target then
+    ok, err = target:fill(source)
+    return ok, err, ADVICE.directory
+  elseif given.storage then
+    local database = assert(parse_storage(given.storage, source.hub)).database
+    ok, err = core.backup_import(source:batches "writing to the database", source.hub, database, source.bodies)
+    if ok then return true end
+    return nil, err
+  end
+  phub.run(function() ok, err, advice = fill_cluster(given, source) end)
+  if ok or err then return ok, err, advice end
+  return nil, core.error("exit", "the restore was interrupted"), ADVICE.marked
 end
 
 -- ---- the command ---------------------------------------------------------------------------------
@@ -177,21 +203,17 @@ end
 --- In a container, the new directory may be on the only volume that has room.
 ---@param given table
 ---@param request phub.backup.request  gets the count of pending work as its observer
+---@param target? phub.restore.directory
 ---@return phub.backup.sorted?
 ---@return string? problem
-local function read_source(given, request)
+local function read_source(given, request, target)
   request.observer = pending.new()
   local source, problem = sources.read(given[1], request)
   if not problem or not sources.can_sort_elsewhere(given[1], problem) then return source, problem end
-  local checked = { hub_id = "restore", runs_children = true }
-  require "phub.hub.storage".configure(checked, given.storage)
-  local path = not given["dry-run"] and checked.storage_path
-  if not path or core.real_path(path .. "/hub.db") or not core.make_storage_directory(path) then
-    return nil, problem .. ". Set TMPDIR to a directory with room for three times the backup"
-  end
-  out.complain(("%s; sorting in %s instead"):format(problem, path))
+  if not target then return nil, problem .. ". Set TMPDIR to a directory with room for three times the backup" end
+  out.complain(("%s; sorting in %s instead"):format(problem, target.path))
   request.observer = pending.new()
-  request.directory = path
+  request.directory = target.path
   return sources.read(given[1], request)
 end
 
@@ -212,14 +234,17 @@ end
 ---@param given table
 ---@return integer
 local function run(given)
-  local phub = require "phub"
   if given.only then return require "phub.command.restore.actors"(given) end
   if given.storage == "" then return command.misused "--storage: a directory or a PostgreSQL URL expected" end
   if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
   local request = points.request(given)
-  local source <close>, problem = read_source(given, request)
+  local target <close>, refusal = open_directory(given)
+  if refusal then return command.failed(refusal) end
+  local source <close>, problem = read_source(given, request, target)
   if not source then
     out.complain(assert(problem))
+    local has_sigint = problem:find "interrupted!$" -- which the interpreter raises
+    if target and not has_sigint then target:cancel() end
     return command.NO
   end
   local work = request.observer --[[@as phub.restore.pending]]
@@ -228,16 +253,10 @@ local function run(given)
     return command.DONE
   end
   work:show(bulk.note)
-  local ok, err
-  if given.storage then
-    ok, err = fill_storage(given.storage, source)
-  else
-    phub.run(function() ok, err = fill_cluster(given, source) end)
-  end
-  if not ok then
-    err = err or core.error("exit", "the restore was interrupted")
+  local _, err, advice = fill(given, source, target)
+  if err then
     local code = command.failed(err)
-    if HINTS[err.code] and not given.storage then out.complain(HINTS[err.code]) end
+    if advice then out.complain(advice) end
     return code
   end
   out.complain(sources.REPEATS)
