@@ -190,6 +190,13 @@ static void found_again(ph_hub *h) {
   c->is_fork = can_merge;
 }
 
+/* A voter has exchanged its registry with the cluster, so its horizon counts at once again. */
+static void look_at_previous_cluster(ph_hub *h) {
+  if (!h->durable.founding.previous_lost || !h->durable.peers.self->voter) return;
+  h->durable.founding.previous_lost = false;
+  ph__cluster_unstored(h);
+}
+
 void ph__founding_look(ph_hub *h) {
   const ph_cluster_state *cluster = &h->durable.cluster;
   ph_founding *c = &h->durable.founding;
@@ -201,6 +208,8 @@ void ph__founding_look(ph_hub *h) {
   if (cluster->id && ph__format_1_import(h)) ph__oom(h);
   if (cluster->id && has_lost_founder(h) && !ph__restore_awaits_founders(h)) found_again(h);
   ph__restore_look(h);
+  ph__load_look(h);
+  look_at_previous_cluster(h);
   if (cluster->id && !c->grown) look_at_growth(h);
   if (c->grown) c->grows_at = 0;
   if (cluster->id) return;

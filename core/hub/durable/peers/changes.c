@@ -27,6 +27,8 @@ void ph__peer_detach(ph_hub *h, ph_member *m) {
 void ph__peer_departs(ph_hub *h, ph_peer *p, bool is_lost) {
   p->lost = is_lost;
   h->durable.peers.may_be_split |= is_lost;
+  ph__peer_learn_horizon(h, p, p->held_horizon);
+  p->held_horizon = PH_NO_HORIZON;
   /* An arbiter may have missed its last status. */
   if (ph__has_horizon(p) && ph__roster_size(h)) ph__peers_signal(h, PH_SIGNAL_ANNOUNCE);
 }
@@ -110,6 +112,7 @@ void ph__peer_take_status(ph_hub *h, ph_peer *p, const ph_status *s, bool is_new
   if (s->zone != p->status.zone || s->horizon != p->status.horizon) ph__cluster_unstored(h);
   if (p->status.flags & ~s->flags & PH_IS_CATCHING_UP) h->reconcile.all_due = true;
   p->status = *s;
+  p->held_horizon = PH_NO_HORIZON;
 }
 
 void ph__peer_introduced(const ph_hub *h, ph_peer *p, bool has_imports) {
@@ -124,8 +127,18 @@ void ph__peer_learn_zone(ph_hub *h, ph_peer *p, uint32_t zone) {
   ph__membership_changed(h);
 }
 
+/* A node from another cluster may be the only one that knows the starts of its imports. Without its
+ * registry, each of those ids would get a new start beyond the horizon. */
+static bool may_have_unknown_starts(const ph_peer *p) {
+  return p->status.flags & PH_PREVIOUS_LOST && p->member && !p->member->rows_ok;
+}
+
 void ph__peer_learn_horizon(ph_hub *h, ph_peer *p, uint64_t horizon) {
   if (horizon <= p->status.horizon) return;
+  if (may_have_unknown_starts(p) && !PH_BROKEN(EARLY_HORIZON)) {
+    if (horizon > p->held_horizon) p->held_horizon = horizon;
+    return;
+  }
   p->status.horizon = horizon;
   ph__cluster_unstored(h);
 }

@@ -113,15 +113,23 @@ static void damage_majority_that_ran_it(void) {
 }
 
 static bool has_met_pair(hs *w, void *arg) {
-  (void)arg;
-  const ph_row *r = hs_row(w, 2, run.s->id);
+  (void)w, (void)arg;
   for (int i = 0; i < 2; i++)
     if (!ph__peer(hub(2), hub(i)->durable.peers.self->status.id)) return false;
-  return r && r->live;
+  return true;
+}
+
+static bool has_registries_of_pair(hs *w, void *arg) {
+  (void)w, (void)arg;
+  for (int i = 0; i < 2; i++) {
+    const ph_peer *p = ph__peer(hub(2), hub(i)->durable.peers.self->status.id);
+    if (!p || !p->member || !p->member->rows_ok) return false;
+  }
+  return true;
 }
 
 /* Emptied nodes have founded another cluster by the time that the pair returns. */
-static void join_another_cluster(void) {
+static void return_to_another_cluster(void) {
   run.founding_size = 3; /* without one, the registry waits for all members of the older cluster */
   count();
   sc_crash(run.s, "01234");
@@ -130,7 +138,11 @@ static void join_another_cluster(void) {
   for (int i = 2; i < 5; i++) hub(i)->cfg.founding_timeout = 0;
   await(others_vote);
   restart_damaged("01");
-  await(has_met_pair);
+}
+
+static void join_another_cluster(void) {
+  return_to_another_cluster();
+  await(has_registries_of_pair);
 }
 
 /* Node 2 hears of the imports only from nodes 3 and 4. */
@@ -256,6 +268,33 @@ static void the_importers_come_from_another_cluster(void **state) {
   check_histories(join_another_cluster);
 }
 
+/* The others may not know the counter's start then, and give it a new one. */
+static void the_importers_fail_before_their_registry_arrives(void **state) {
+  (void)state;
+  int unknown = 0;
+  for (uint64_t i = 0; i < HISTORIES; i += te_stride()) {
+    hs_op op;
+    run.dice.seed = i;
+    sc *s = found();
+    return_to_another_cluster();
+    await(has_met_pair);
+    hs_ms(s->w, i % 3);
+    sc_crash(s, "01");
+    hs_ms(s->w, SC_SILENCE_MS);
+    if (below(2)) restart_others();
+    const ph_row *r = hs_row(s->w, 2, s->id);
+    unknown += !r || !r->live;
+    int err = hs_start(s->w, 2, &op, s->id, 1, "ok", "transient");
+    assert_true(err == 0 || err == PH_EALREADY);
+    assert_true(counter_waits());
+    hs_op_end(&op);
+    restart("01");
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+    sc_free(s);
+  }
+  assert_true(unknown > 0);
+}
+
 /* As in a record from before 0.7.0. */
 static void importers_without_a_horizon_may_have_any_child(void **state) {
   (void)state;
@@ -336,6 +375,7 @@ int main(void) {
       cmocka_unit_test(all_claims_are_lost),
       cmocka_unit_test(a_lost_majority_has_run_an_accepted_start),
       cmocka_unit_test(the_importers_come_from_another_cluster),
+      cmocka_unit_test(the_importers_fail_before_their_registry_arrives),
       cmocka_unit_test(importers_without_a_horizon_may_have_any_child),
       cmocka_unit_test(the_news_of_a_death_names_the_importers),
       cmocka_unit_test(one_horizon_of_two_is_enough_to_wait),
