@@ -149,6 +149,7 @@ static void turn(ph_timer *t) {
   next = earlier(next, ph__acks_late(h));
   next = earlier(next, earlier(ph__children_look_at(h), ph__alarms_look_at(h)));
   next = earlier(next, earlier(h->moves.hold_until, h->quorum.ask_at));
+  next = earlier(next, ph__batch_due(h));
   if (h->quorum.warn_at) next = earlier(next, h->quorum.warn_at);
   next = earlier(next, h->placement.doubt_at);
   next = earlier(next, ph__seals_look(h));
@@ -365,7 +366,7 @@ bool ph_hub_partitioned(const ph_hub *h) {
   return ph__partitioned(&h->self);
 }
 bool ph_hub_locked(const ph_hub *h) {
-  return h->moves.count > 0 || h->reconcile.scan.at != NULL;
+  return h->moves.count > 0 || h->reconcile.scan.at != NULL || h->moves.batches.has_deferred;
 }
 
 bool ph_hub_rests(const ph_hub *h, ph_rest *out) {

@@ -301,6 +301,7 @@ static void captured(ph_hub *h, ph_move *m) {
     return;
   }
   if (m->err) ph__state_lost(h, c, "it cannot be handed over");
+  if (m->state) ph__batch_captured(h, c, m->state->len);
   if (!m->state && !m->how.parts && (ph__is_merge(m) || !m->how.hot)) { /* as without a state */
     ph__child_stop(h, c);
     return;

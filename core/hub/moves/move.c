@@ -13,6 +13,7 @@ void ph__moves_begin(ph_hub *h) {
   ph_list *lists[] = {&m->all, &m->due, &m->holding, &m->drains, &h->permits.all};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
   m->hold_until = PH_NEVER;
+  ph__batches_reset(h);
   ph_index_init(&h->permits.by_row, h->env);
 }
 
@@ -103,14 +104,15 @@ void ph__move(ph_hub *h, ph_child *c) {
     if (ph__move_waits(h, c)) return;
     if (c->spec->durable) {
       if (ph__awaits_catch_up(h, c->row) || ph__durable_delays_move(h, c->row)) return;
-      ph__move_cold(h, c); /* its next instance asks for the state */
+      if (ph__batch_admits(h, c)) ph__move_cold(h, c); /* its next instance asks for the state */
       return;
     }
-    ph__migration(h)->move(ph__self(h, PH_MIGRATION), h, c);
+    if (ph__batch_admits(h, c)) ph__migration(h)->move(ph__self(h, PH_MIGRATION), h, c);
   }
 }
 
 void ph__moves_view(ph_hub *h) {
+  ph__batches_reset(h);
   PH_EACH_SAFE(ph_move, m, &h->moves.all, all)
     ph__is_outgoing(m) ? ph__departure_says(h, m) : ph__arrival_says(m);
 }
@@ -218,5 +220,6 @@ void ph__moves_run(ph_hub *h) {
     some_went = true;
   }
   watch(h, some_went);
+  ph__batch_run(h);
   steps_run(h);
 }

@@ -2,12 +2,13 @@
  *
  * move.c takes moves on in each turn. A child that moves with its state has an old place (depart.c)
  * and a new one (arrive.c), which talk to each other: see children/handover.h. permit.h: an arbiter
- * permits another node to start a child. */
+ * permits another node to start a child. pace.h: how many moves begin at a time. */
 #ifndef PH_HUB_MOVES_H
 #define PH_HUB_MOVES_H
 
 #include "hub/children/children.h"
 #include "hub/children/handover.h"
+#include "hub/moves/pace.h"
 
 typedef struct ph_moves {
   ph_list all;         /* ph_move.all */
@@ -19,7 +20,8 @@ typedef struct ph_moves {
   ph_fence after;      /* while it waits no move begins */
   uint8_t called_off;  /* how often moves were called off since children last went */
   size_t left, forced; /* children that have gone to other nodes, and those that were urged to */
-  ph_list drains;      /* ph_drain.list */
+  ph_batches batches;
+  ph_list drains; /* ph_drain.list */
 } ph_moves;
 
 /* ---- move.c */

@@ -184,6 +184,7 @@ static void look(ph_hub *h, ph_row *r) {
   if (PH_CHECKED) ph__check_row(h, r);
   if (r->child) ph__saved_look(h, r->child);
   ph__unattended_look(h, r);
+  ph__batch_look(h, r);
   if (ph__is_stopped(r) && r->live && !PH_BROKEN(STATIC)) keep_static_stopped(h, r);
   if (h->statics.highest) ph__row_decided(h, r);
   if (h->statics.highest) ph__statics_row(h, r);
@@ -221,6 +222,7 @@ static void look(ph_hub *h, ph_row *r) {
 static bool scan(ph_hub *h) {
   for (int i = 0; i < SLICE && h->reconcile.scan.at; i++) {
     if (h->moves.count >= MOVES) return false; /* the end of a move kicks the hub */
+    if (ph__batch_is_full(h)) return false;    /* and so does that of the batch */
     ph_row *r = h->reconcile.scan.at->row;
     ph__cursor_next(h, &h->reconcile.scan);
     if (!r->child || !h->view.agreed) continue;
@@ -263,6 +265,7 @@ void ph__place_undecided(ph_hub *h) {
 
 static void look_at_all(ph_hub *h) {
   h->reconcile.all_due = false;
+  h->moves.batches.has_deferred = false;
   ph__place_undecided(h);
   ph__cursor_begin(h, &h->reconcile.scan);
   h->reconcile.look_from = 0;
@@ -287,13 +290,19 @@ static void look_at_dirty(ph_hub *h) {
   for (int i = 0; i < SLEEPERS && *h->registry.after_urgent; i++) look(h, ph__row_clean_sleeper(h));
 }
 
+/* The scan may have passed the children that wait for a batch. */
+static bool has_room_for_deferred(const ph_hub *h) {
+  return h->moves.batches.has_deferred && !h->reconcile.scan.at && !ph__batch_is_full(h);
+}
+
 bool ph__place_slice(ph_hub *h) {
   bool more = ph__answers_look(h);
+  if (has_room_for_deferred(h)) h->reconcile.all_due = true;
   if (h->reconcile.all_due && h->view.agreed) look_at_all(h);
   if (h->reconcile.undecided && mark_undecided(h)) more = true;
   if (h->placement.copies > 1 && h->view.agreed && look_for_lacks(h)) more = true;
   look_at_dirty(h);
-  if (scan(h)) more = true;
+  if (scan(h) || (h->view.agreed && has_room_for_deferred(h))) more = true;
   if (!h->registry.dirty) return more;
   return more || has_urgent_row(h) || !ph__is_class_paused(h, PH_JOB_REPAIR);
 }

@@ -52,6 +52,7 @@ typedef struct ph_intent {
   uint32_t
       is_new : 1; /* it arrived unconfirmed: a request creates its child, and no sleeper wakes */
   uint32_t is_late : 1; /* it arrived while its writer was out of view */
+  uint32_t batch : 8;   /* its child is moving away in this batch: moves/pace.h; 0: it is not */
   /* When its arbiter accepted the start; nothing raises it later, for a stop ends no younger start.
    * 0 if it is proposed: other nodes know it by that. */
   uint64_t clock;

@@ -79,9 +79,10 @@ typedef struct ph_backend {
   /* Atomic. NULL, or an unchanged value, only checks the fence; `written` does not advance if the
    * fence is known to hold. After an error, as of `load`, nothing has changed. */
   int (*write)(ph_handle *handle, const ph_write *w);
-  void (*hurry)(ph_handle *handle);   /* somebody waits for `written` */
-  void (*remove)(ph_handle *handle);  /* writes a tombstone: DELETED, or FENCED */
-  void (*refresh)(ph_handle *handle); /* looks for newer states and forks; counts as a write */
+  void (*hurry)(ph_handle *handle);        /* somebody waits for `written` */
+  void (*remove)(ph_handle *handle);       /* writes a tombstone: DELETED, or FENCED */
+  void (*refresh)(ph_handle *handle);      /* looks for newer states and forks; counts as a write */
+  size_t (*size)(const ph_handle *handle); /* bytes that the next owner may have to fetch */
   /* Optional: the child sleeps, and nothing waits for it. Removes its start from the registry. */
   void (*unload)(ph_handle *handle);
   /* The next fork; false: there is none. `merged` follows once the instance has seen it. */

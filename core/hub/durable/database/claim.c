@@ -469,6 +469,11 @@ static void hurry(ph_handle *handle) {
   if (c && c->is_unhurried) advance(handle->hub, c);
 }
 
+static size_t size_of(const ph_handle *handle) {
+  const claim *c = handle->impl;
+  return (c->state ? c->state->len : 0) + c->records.bytes;
+}
+
 static void remove_row(ph_handle *handle) {
   advance(handle->hub, handle->impl);
 }
@@ -502,6 +507,7 @@ const ph_backend ph__database_backend = {.excludes = true,
                                          .read = read_value,
                                          .state = state_of,
                                          .records = records_of,
+                                         .size = size_of,
                                          .read_segment = read_segment,
                                          .write = write_value,
                                          .hurry = hurry,

@@ -172,6 +172,14 @@ static const ph_keyed *records_of(ph_handle *handle) {
   return &((const ph_writer *)handle->impl)->own->records;
 }
 
+/* Many records are copied ahead of the move, while the child serves (ahead.c). */
+static size_t size_of(const ph_handle *handle) {
+  const ph_copy *own = ((const ph_writer *)handle->impl)->own;
+  if (!own) return 0;
+  bool is_fed = own->records.bytes > handle->hub->node->piece_bytes;
+  return ph__copy_size(own) - (is_fed ? ph__records_size(own) : 0);
+}
+
 static int read_segment(ph_handle *handle, ph_key key, ph_bytes **body) {
   return ph__segment_read(handle->hub, ((const ph_writer *)handle->impl)->own, key, body);
 }
@@ -265,6 +273,7 @@ const ph_backend ph__register_backend = {.open = open_handle,
                                          .read = read_value,
                                          .state = state_of,
                                          .records = records_of,
+                                         .size = size_of,
                                          .read_segment = read_segment,
                                          .write = write_value,
                                          .hurry = hurry,
