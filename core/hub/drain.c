@@ -9,11 +9,20 @@ enum {
   FORCED_MS = 5000 /* past its time: for those that had asked to stay, or could not start there */
 };
 
-static void set_drained(ph_hub *h, bool on) {
-  if (ph__drained(&h->self) == on) return;
-  h->self.drains++; /* an earlier view does not come back: see member_hash */
-  if (on) ph__pins_drop(h);
+/* The count rises with each change, so an earlier view does not come back: see member_hash. */
+void ph__drain_announce(ph_hub *h) {
+  bool on = h->life.is_drained || h->life.is_unsteady, was_on = ph__drained(&h->self);
+  bool steps_aside = on && !h->life.is_drained;
+  if (on == was_on && steps_aside == ph__has_stepped_aside(&h->self)) return;
+  uint64_t count = (h->self.drains & ~PH_STEPPED_ASIDE) + (on == was_on ? 2 : 1);
+  h->self.drains = count | (steps_aside ? PH_STEPPED_ASIDE : 0);
+  if (on && !was_on) ph__pins_drop(h);
   ph__view_changed(h);
+}
+
+static void set_drained(ph_hub *h, bool on) {
+  h->life.is_drained = on;
+  ph__drain_announce(h);
 }
 
 /* ---- How far is it? */

@@ -106,6 +106,7 @@ static void turn(ph_timer *t) {
   bool more = ph__ended_sweep(h);
   if (events(h)) more = true;
   ph__include(h);
+  uint64_t steady_at = ph__unsteady_look(h);
   ph__fences_run(h);
   ph__durable_receive(h);
   if (ph__ops_slice(h)) more = true;
@@ -152,7 +153,7 @@ static void turn(ph_timer *t) {
   next = earlier(next, ph__batch_due(h));
   if (h->quorum.warn_at) next = earlier(next, h->quorum.warn_at);
   next = earlier(next, h->placement.doubt_at);
-  next = earlier(next, ph__seals_look(h));
+  next = earlier(next, earlier(steady_at, ph__seals_look(h)));
   if (next < FAR && !h->turns.kicked) ph__arm(h, t, next);
   ph_node_rests(n);
 }

@@ -26,7 +26,8 @@
  *   view        nodes come and go; do all act on the same view?
  *
  * The files beside this one tie the rooms together: hub.c, a hub's beginning, its turns and its
- * end; leave.c, its orderly end; drain.c, all children go and the hub stays; frame.c gives each
+ * end; leave.c, its orderly end; drain.c, all children go and the hub stays; unsteady.c, the
+ * same while the node keeps dropping out; frame.c gives each
  * message to its room; node.c has all hubs of a node, and tells them which nodes come and go;
  * standby.c answers for them while Lua is stalled; stats.c reports to operators; memdb.c simulates
  * a database. hub.h, stats.h, database.h, state.h and strategy.h are for those who host a hub. */
@@ -44,6 +45,7 @@
 #include "hub/mail/mail.h"
 #include "hub/members/ack.h"
 #include "hub/members/company.h"
+#include "hub/members/dropouts.h"
 #include "hub/members/members.h"
 #include "hub/members/relay.h"
 #include "hub/members/uptime.h"
@@ -106,6 +108,8 @@ typedef struct ph_life {
   ph_fence fence;        /* a leaver goes when others have what it sent; flush 0: not sent yet */
   void (*stop_done)(void *ctx);
   void *stop_ctx;
+  bool is_drained;  /* by the program or an operator: drain.c */
+  bool is_unsteady; /* it drains itself: unsteady.c */
 } ph_life;
 
 struct ph_hub {
@@ -131,6 +135,7 @@ struct ph_hub {
   ph_registry registry;
   ph_members members;
   ph_company company;
+  ph_dropouts dropouts;
   ph_acks acks;
   ph_relays relays;
   ph_placement placement;
@@ -311,6 +316,9 @@ void ph__leave_begin(ph_hub *h);
 bool ph__leave_done(ph_hub *h); /* a step; true: the hub may go */
 /* ---- drain.c */
 void ph__drains_end(ph_hub *h);
+void ph__drain_announce(ph_hub *h); /* after a change of life.is_drained or life.is_unsteady */
+/* ---- unsteady.c */
+uint64_t ph__unsteady_look(ph_hub *h); /* returns when to call again, ns */
 /* ---- unused_nodes.c */
 bool ph__has_unused_nodes(const ph_node *n); /* So many that the next turn is to forget them? */
 void ph__unused_nodes_forget(ph_node *n);    /* of all hubs; only their registries may name nodes */

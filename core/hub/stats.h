@@ -73,7 +73,9 @@ const ph_nodeent *ph_hub_next_outdated(ph_hub *h, const ph_nodeent *prev);
 uint32_t ph_hub_founders_needed(const ph_hub *h);
 /* How many members this node must reach, itself included; 0: it needs no quorum. */
 size_t ph_hub_quorum(const ph_hub *h);
-bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member);
+bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member); /* by its program or an operator */
+/* While this node takes no children because it keeps dropping out: what it loses. Else NULL. */
+const char *ph_hub_keeps_losing(const ph_hub *h);
 /* The next node that has a vote under majority_quorum and does not run the hub in view, in no
  * order. `it` begins as 0. False: there is no other. */
 bool ph_hub_missing_voter(ph_hub *h, ph_index_iter *it, ph_key *name);

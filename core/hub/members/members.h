@@ -7,7 +7,8 @@
  * members.c: finding them. tell.c: messages to them; the rows of a turn are gathered, and go out in
  * the flush at its end or before anything that rests on them. relay.h: changes that reach most
  * members through others. ack.h: what they have for certain. survey.c: is every member there?
- * company.h: those whose storage is needed. release.c: which releases of phub they run. */
+ * company.h: those whose storage is needed. release.c: which releases of phub they run.
+ * dropouts.h: how often this node has lost them. */
 #ifndef PH_HUB_MEMBER_H
 #define PH_HUB_MEMBER_H
 
@@ -146,6 +147,7 @@ typedef struct ph_member {
   uint64_t since;       /* the same, whatever its clock says: who has run longest? */
   uint64_t release;     /* from its greeting: see PH_RELEASE */
   uint64_t age;         /* its hub's when it last greeted, ms */
+  uint64_t born;        /* when its hub started, by this node's clock, ns; 0: before that began */
   ph_bytes *strategies; /* those that it was given, as data; NULL: it has not said */
   uint64_t partitions;  /* how often it has lost and got a quorum; odd: it runs no child */
   uint64_t rule;        /* whose strategies it goes by: ph_rules.leader */
@@ -193,6 +195,11 @@ static inline bool ph__partitioned(const ph_member *m) {
 /* Do its children go to other nodes, though it stays? */
 static inline bool ph__drained(const ph_member *m) {
   return m->drains % 2 != 0;
+}
+/* In ph_member.drains, while only unsteady.c drains it. For 0.7.0 this is part of the count. */
+#define PH_STEPPED_ASIDE (UINT64_C(1) << 31)
+static inline bool ph__has_stepped_aside(const ph_member *m) {
+  return m->drains & PH_STEPPED_ASIDE;
 }
 /* Do the others go on without it? */
 static inline bool ph__left_out(const ph_member *m) {

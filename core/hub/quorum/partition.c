@@ -125,6 +125,7 @@ bool ph__partition_look(ph_hub *h) {
   warn_when_due(h, may);
   if (may != ph__partitioned(&h->self)) return false;
   h->self.partitions++;
+  if (!may && !lacks_database) ph__dropouts_lost_quorum(h);
   if (!may) h->quorum.stopped_some = h->children.count > 0;
   if (!lacks_database && !h->quorum.lacked_database) log_quorum(h, may);
   h->quorum.lacked_database = lacks_database;

@@ -57,8 +57,17 @@ void sides_refuse(hs *s, int node) {
   hs_op_end(&o);
 }
 
+/* An unsteady node gets no children, so these may rest before it has its leases. */
+static bool is_quiet(hs *s, void *arg) {
+  for (int i = 0; i < s->count; i++) {
+    const ph_hub *h = s->n[i].up ? s->n[i].hub : NULL;
+    if (h && ph_hub_keeps_losing(h) && ph_hub_partitioned(h)) return false;
+  }
+  return hs_quiet(s, arg);
+}
+
 void sides_rest(hs *s, unsigned nodes) {
-  if (!hs_until(s, hs_quiet, NULL, 60000)) hs_dump(s);
+  if (!hs_until(s, is_quiet, NULL, 60000)) hs_dump(s);
   sides_expect(s, nodes);
   for (int i = 0; i < s->count; i++)
     if (s->n[i].up) assert_false(ph_hub_partitioned(s->n[i].hub));

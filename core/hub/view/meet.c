@@ -106,6 +106,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
     ph__send_digest(h, NULL, false);
   }
   if (was) ph__view_changed(h);
+  if (was) ph__dropouts_parted(h);
   if (known && !was && (ph__stores(h) || ph__restores(h))) ph__footing_check(h);
   h->quorum.lost = NULL;
 }
@@ -328,6 +329,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   bool other_rank = m->phase == PH_INCLUDED && m->since != since;
   m->since = since;
   m->age = their_age;
+  m->born = their_age < ph_now(h->env) / PH_MS(1) ? ph_now(h->env) - PH_MS(their_age) : 0;
   if (other_rank) ph__view_changed(h);
   if (h->life.stage == PH_APART) {
     m->leaving = leaving;

@@ -150,6 +150,7 @@ int ph__let_in(ph_hub *h, ph_member *m) {
   int err = ph__partition_node(h, m, true);
   if (err) return err;
   m->phase = PH_INCLUDED;
+  ph__dropouts_met(h, m);
   ph__event_joined(h, m);
   return 0;
 }

@@ -60,6 +60,15 @@ local function find_needed_relay(facts)
 end
 
 ---@type phub.problem.kind
+link_problems.unsteady = {
+  name = "unsteady", severity = "warning",
+  advice = "Check the node's network and load. It gets children again after a minute without a loss.",
+  find = function(facts, report)
+    if facts.keeps_losing then report { text = "takes no children, because it keeps losing " .. facts.keeps_losing } end
+  end,
+}
+
+---@type phub.problem.kind
 link_problems.broken_link = {
   name = "broken_link", severity = "warning",
   advice = CHECK_LINKS .. " Repair the link before you stop a node.",

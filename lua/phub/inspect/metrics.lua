@@ -31,6 +31,7 @@ local metrics = {}
 ---@field quorum integer  how many members this node must reach, itself included; 0: it needs no quorum
 ---@field drained_nodes string[]
 ---@field drained boolean
+---@field keeps_losing? string  what this node loses, while it takes no children because it keeps dropping out
 ---@field partitioned boolean
 ---@field storage_failing boolean
 ---@field slow_write_ms integer  how long a write takes while the disk is slow; otherwise 0

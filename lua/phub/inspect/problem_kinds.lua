@@ -292,6 +292,7 @@ return {
       if n > 0 then report { text = counted(n, "state has", "states have") .. " only one copy", count = n } end
     end,
   },
+  link_problems.unsteady,
   link_problems.broken_link,
   link_problems.relayed_link,
   transfers.no_cache_space,

@@ -160,6 +160,7 @@ static void set_cluster(lua_State *L, ph_hub *h) {
   ph_index_iter it = {0};
   uint64_t members = 0;
   set(L, "quorum", ph_hub_quorum(h));
+  if (ph_hub_keeps_losing(h)) lph_field(L, "keeps_losing", ph_hub_keeps_losing(h));
   set(L, "single_copy_states", ph_hub_single_copies(h));
   set_flag(L, "isolated", ph_hub_is_isolated(h));
   set_flag(L, "refused", ph_hub_readiness(h) == PH_REFUSED);

@@ -366,7 +366,7 @@ static void say_why(sim *s) {
   hs_dump(s->w);
 }
 
-static void wait_quiet(sim *s, const char *when) {
+static void wait_at_rest(sim *s, const char *when) {
   uint64_t from = sim_now(s);
   /* surplus instances end one after the other, and some children take 5 s for that */
   uint64_t rest = (REST_MS + sim_extra_start_ms(s)) * (uint64_t)s->copies;
@@ -381,6 +381,22 @@ static void wait_quiet(sim *s, const char *when) {
   hs_check_idle(s->w);
   uint64_t took = (sim_now(s) - from) / PH_MS(1);
   if (took > s->sum->slowest_quiet_ms) s->sum->slowest_quiet_ms = took;
+}
+
+static bool are_steady(hs *w, void *arg) {
+  sim *s = arg;
+  for (int i = 0; i < w->count; i++)
+    if (sim_hub(s, i) && ph_hub_keeps_losing(sim_hub(s, i))) return false;
+  return true;
+}
+
+/* A node that has kept dropping out gets its children back later, which changes the view. */
+static void wait_quiet(sim *s, const char *when) {
+  wait_at_rest(s, when);
+  if (are_steady(s->w, s)) return;
+  if (!sim_until(s, are_steady, s, 2 * PH_STEADY_MS))
+    sim_fail(s, "a node is still unsteady %d s after %s", 2 * PH_STEADY_MS / 1000, when);
+  wait_at_rest(s, when);
 }
 
 /* ---- What was answered, against what is there */

@@ -253,6 +253,7 @@ static void end_session(ph_hub *h, bool may_be_applied) {
     ph_logf(h->env, PH_LOG_WARN,
             "hub %s: its session in the database was closed, so its children here are stopped",
             h->id);
+  if (s->id && !s->closes) ph__dropout(h, PH_LOST_SESSION);
   s->id = s->batch = 0;
   ph__conversion_doubt(h);
   ph__claims_fence(h);
