@@ -5,9 +5,12 @@
 local start = require "spec.bench.latency.system"
 
 local BASELINE = {
-  directories = { write = 5.1, call = 16.1, creation = 12.2, order = 33.8, order_at_once = 23.7, twenty_at_once = 20 },
-  postgres = { write = 5.1, call = 16.1, creation = 20.2, order = 41.8, order_at_once = 31.5, twenty_at_once = 18 },
+  directories = { write = 5.1, call = 16.1, creation = 10.8, order = 32.4, order_at_once = 22.4, twenty_at_once = 20,
+    sleeper = 6.3 },
+  postgres = { write = 5.1, call = 16.1, creation = 20.2, order = 41.8, order_at_once = 31.5, twenty_at_once = 18,
+    sleeper = 14.3 },
 }
+local ASLEEP_MS = 3700000
 local TOLERANCE = 0.05 -- below one more sync or round trip, except for an order
 
 describe("with 1 ms between nodes and 2 ms for a sync", function()
@@ -22,6 +25,8 @@ describe("with 1 ms between nodes and 2 ms for a sync", function()
         order_at_once = system:latency { "order", "all" },
         twenty_at_once = (system:fan_out "all"),
       }
+      system.cluster:sleep(ASLEEP_MS)
+      figures.sleeper = system:latency { "account", "add" }
       local differences = {}
       for name, ms in pairs(figures) do
         local is_near = math.abs(ms / baseline[name] - 1) <= TOLERANCE

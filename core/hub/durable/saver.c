@@ -170,7 +170,8 @@ static int save(ph_saver *s, ph_key state) {
   uint64_t before = handle->written;
   ph_write w = {.state = state,
                 .changes = {ph_buf_at(&s->changes), ph_buf_size(&s->changes)},
-                .restores = s->child->blank};
+                .restores = s->child->blank,
+                .is_unawaited = s->child->blank && !*s->unsaved};
   if (s->child->spec->sleep_after) s->saved_at = ph_now(handle->hub->env);
   int err = is_writable(s) ? handle->backend->write(handle, state.p ? &w : NULL) : 0;
   if (state.p && !err && is_writable(s)) {

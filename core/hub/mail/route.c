@@ -282,6 +282,15 @@ static int probe_here(ph_hub *h, const char *id, size_t len) {
   return ph__partitioned(&h->self) ? PH_EPARTITIONED : PH_EAGAIN;
 }
 
+/* The arbiter and the register check a start, so a caller that brings a spec saves the question.
+ * With a database the registry lacks the sleepers, so an unknown child is likely to exist. */
+static bool may_start_unasked(ph_hub *h, const ph_pending *p, ph_route *r, ph_pid dead) {
+  if (!r->needs || ph__mail_of(r) || dead) return false;
+  if (h->session || !ph__is_linearizable(h) || ph__observes(h)) return false;
+  bool works = h->view.agreed && !ph__partitioned(&h->self) && !h->life.stops;
+  return works && !h->mail.is_starting(h, p->id, p->id_len);
+}
+
 int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t due, ph_route *r,
                  ph_pid *pid) {
   int err = ph_hub_where(h, id, len, pid);
@@ -315,7 +324,10 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
   r->origin = (ph_origin){0};
   p->has_probes |= r->probes;
   ph_list_push(late ? &p->late : &p->routes, &r->list);
-  if (must_ask) await_own(h, p); /* This node may answer at once, by what the route needs. */
+  if (must_ask && may_start_unasked(h, p, r, dead))
+    conclude(h, p, PH_MAY_START);
+  else if (must_ask)
+    await_own(h, p); /* This node may answer at once, by what the route needs. */
   if (dead) ph__pending_dead(p, dead);
   ph__need_waits(p, r, known);
   if (p->answering || ph_seal_is_set(&h->node->seal)) ph__pending_look(h, p);

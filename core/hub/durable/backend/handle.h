@@ -50,6 +50,9 @@ typedef struct ph_write {
   ph_key state;   /* a packed value */
   ph_key changes; /* pairs of packed key and value; a nil value removes the record */
   bool restores;  /* the instance has only just read the stored state, and served nobody yet */
+  /* It restores, and no reply waits. An unchanged value then needs no check of the fence, because
+   * each later reply has its own. */
+  bool is_unawaited;
   /* Not 0: the write only sets the sleep mark. Other writes clear it if they change something. */
   uint64_t wake_at;
 } ph_write;

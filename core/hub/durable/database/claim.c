@@ -451,6 +451,7 @@ static int write_value(ph_handle *handle, const ph_write *w) {
   }
   int changed = w ? update(handle->hub->env, c, w) : 0;
   if (changed < 0) return changed;
+  if (!changed && w && w->is_unawaited) return 0;
   bool is_initial = changed && !handle->has_state && ph__handle_is_committed(handle);
   handle->written++;
   if (changed) {

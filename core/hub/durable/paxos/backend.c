@@ -203,7 +203,7 @@ static int write_value(ph_handle *handle, const ph_write *x) {
   bool is_unsent = handle->written > (w->sent ? w->sent : handle->committed);
   if (changed)
     note_change(w);
-  else if (is_unsent || fence_holds(h, w))
+  else if (is_unsent || (x && x->is_unawaited) || fence_holds(h, w))
     return 0;
   else
     handle->written++;
