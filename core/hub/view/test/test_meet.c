@@ -364,8 +364,8 @@ static void hubs_may_be_given_other_intervals(void **state) {
   hs_strategy(s, PH_SYNCHRONIZATION, "pubsub sync_interval=15000");
   hs_add(s);
   hs_ms(s, 1000);
-  assert_string_equal(warning, "hub h: runs with pubsub/1{sync_interval=5000} as n0@sim, which has "
-                               "run longer, not with pubsub/1{}");
+  assert_string_equal(warning, "hub h: uses strategy pubsub/1{sync_interval=5000} of the older "
+                               "node n0@sim, instead of the configured pubsub/1{}");
   hs_start_all(s, 0, 0, 60, "ok");
   hs_rest(s, 60);
   for (int i = 0; i < 2; i++) assert_int_equal(ph__sync_interval(s->n[i].hub), 5000);
