@@ -75,6 +75,30 @@ describe("phub simulate", function()
     end)
   end
 
+  it("warns if only readers succeed", function()
+    local app = box('return nil, "closed"', 'reads = { "peek" }, public = { go = "", peek = "" }')
+    local folder = save(app .. "function Box:peek() end")
+    local code, out = simulate(folder, "--runs 2 --strict")
+    assert.equal(1, code)
+    assert.matches("warning: unreached: app.lua: no call that writes has succeeded", out)
+  end)
+
+  it("does not call as a backend what uses the caller, also through another method", function()
+    local app = box("self:note()", 'state = { by = {} }, allow = function(user) return user.role == "manager" end')
+    local code, out = simulate(save(app .. "function Box:note() self.by[actor.caller()] = true end"), "--runs 2")
+    assert.equal(0, code, out)
+    assert.matches("box.go: it never succeeded (forbidden)", out, 1, true)
+  end)
+
+  it("prints no test that would pass", function()
+    local rules = "return { at_rest = function(world) _G.FAILURES = (FAILURES or 0) + #world.calls " ..
+      "return FAILURES == 0 or FAILURES > #world.calls end }"
+    local code, out = simulate(save(box "", rules), "--runs 1")
+    assert.equal(1, code)
+    assert.matches("did not repeat this, so there is no test", out)
+    assert.is_nil(out:find "testing.replay", out)
+  end)
+
   it("reaches nothing with the environment of production", function()
     local server, target = assert(socket.bind("127.0.0.1", 0)), folders.new()
     finally(function() server:close() end)

@@ -60,3 +60,53 @@ describe("a simulated application", function()
     end }]]))
   end)
 end)
+
+describe("the rules file", function()
+  after_each(support.finish)
+
+  -- Each module has a name of its own, since this OS process keeps it.
+  local function save_module(name, code)
+    local folder, path = folders.new(), package.path
+    folders.write(folder .. "/kept", "10")
+    folders.write(("%s/%s.lua"):format(folder, name), ("local folder = %q\n%s"):format(folder, code))
+    local head = ("package.path = %q .. package.path\n"):format(folder .. "/?.lua;")
+    return folder, head, function() package.path = path end
+  end
+
+  it("and its modules read files while they load, and change nothing", function()
+    local server = assert(require "socket".bind("127.0.0.1", 0))
+    local folder, head, restore = save_module("eager_settings", ("local port = %d\n"):format(
+      select(2, server:getsockname())) .. [[
+      pcall(os.remove, folder .. "/kept")
+      pcall(io.open, folder .. "/log", "a")
+      pcall(os.execute, "touch " .. folder .. "/command")
+      pcall(function() require "lfs".mkdir(folder .. "/folder") end)
+      pcall(function() require "socket".connect("127.0.0.1", port) end)
+      pcall(function() require "phub.socket".connect("127.0.0.1", port) end)
+      pcall(function() require "phub.http".request { url = "http://127.0.0.1:" .. port, timeout = 100 } end)
+      local db = require "phub.sql".pool("postgresql://127.0.0.1:" .. port, { timeout = 100 })
+      pcall(db.read, db, "select 1")
+      return { seats = assert(io.open(folder .. "/kept")):read "n" }]])
+    finally(function()
+      restore()
+      server:close()
+    end)
+    local rules = head .. 'assert(require "eager_settings".seats == 10) return {}'
+    require "phub.testing.simulation.rules"(support.script("", rules).rules, { seed = 1, wall_ms = os.time })
+    assert.same({ "eager_settings.lua", "kept" }, folders.names(folder))
+    server:settimeout(0)
+    assert.is_nil((server:accept()))
+    assert(os.remove(folder .. "/kept"))
+  end)
+
+  it("changes nothing through a module that a rule loads later", function()
+    local folder, head, restore = save_module("late_settings", 'pcall(os.remove, folder .. "/kept")')
+    finally(restore)
+    assert.equal("", problems_of(box "", head .. 'return { at_rest = function() require "late_settings" end }'))
+    assert.same({ "kept", "late_settings.lua" }, folders.names(folder))
+  end)
+
+  it("fails with the line of an effect that it needs", function()
+    assert.matches("rules.lua:2: os.remove is not simulated", support.replay(box "", '\nos.remove "missing" return {}'))
+  end)
+end)

@@ -2,19 +2,9 @@
 local Run = require "phub.testing.simulation.run"
 local scripts = require "phub.testing.simulation.scripts"
 local support = require "spec.simulate.support"
-local testing = require "phub.testing"
 
-local box = support.box
+local box, go, replay = support.box, support.go, support.replay
 local REQUEST = 'require "phub.http".request { url = "https://bank.example", json = {} }'
-
-local function go(name, id, overlap)
-  return { "call", type = "box", name = name, method = "go", user = "ann", id = id, overlap = overlap }
-end
-
-local function replay(...)
-  local _, err = pcall(testing.replay, support.script(...))
-  return err and (err:gsub("%S*/", "")) or "passes"
-end
 
 describe("testing.replay", function()
   after_each(support.finish)

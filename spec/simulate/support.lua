@@ -1,5 +1,6 @@
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
+local testing = require "phub.testing"
 
 local support = { finish = gateway.finish }
 
@@ -30,6 +31,16 @@ end
 function support.box(body, options)
   return ('local Box = actor("box", { public = { go = "" }, allow = function() return true end, %s })\n' ..
     "function Box:go() %s end\n"):format(options or "", body)
+end
+
+function support.go(name, id, overlap)
+  return { "call", type = "box", name = name, method = "go", user = "ann", id = id, overlap = overlap }
+end
+
+--- "passes", or the error of testing.replay without its folders.
+function support.replay(...)
+  local _, err = pcall(testing.replay, support.script(...))
+  return err and (err:gsub("%S*/", "")) or "passes"
 end
 
 return support

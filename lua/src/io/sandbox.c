@@ -15,12 +15,14 @@ int lph_refuse_effect(lua_State *L) {
   return after_refusal(L, LUA_OK, 0);
 }
 
-/* forbid_effects(refuse): refuse() replaces each later effect. It raises, or waits for ever. */
+/* forbid_effects(refuse): refuse() replaces each later effect. It raises, or waits for ever.
+ * nil permits effects again. */
 static int forbid_effects(lua_State *L) {
-  luaL_checktype(L, 1, LUA_TFUNCTION);
+  bool forbids = !lua_isnil(L, 1);
+  if (forbids) luaL_checktype(L, 1, LUA_TFUNCTION);
   lua_settop(L, 1);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &refusal_key);
-  lph_get(L)->forbids_effects = true;
+  lph_get(L)->forbids_effects = forbids;
   return 0;
 }
 

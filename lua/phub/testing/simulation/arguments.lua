@@ -24,10 +24,11 @@ end
 
 --- Visits each scalar in a step's arguments, with the name of its field. References to replies are skipped.
 ---@param step phub.simulation.step
----@param visit fun(value: any, field: string, container: table, key: any): any
+---@param visit fun(value: any, field: string, container: table, key: any, path: string): any
 function arguments.each(step, visit)
   scripts.each_scalar(step.args, function(value, path, container, key)
-    if not container.reply_of then visit(value, path:match "([%a_][%w_]*)[.%d]*$" or "", container, key) end
+    if container.reply_of then return end
+    visit(value, path:match "([%a_][%w_]*)[.%d]*$" or "", container, key, path)
   end)
 end
 
@@ -43,6 +44,33 @@ function arguments.key_of(step, field) return ("%s.%s.%s"):format(step.type, ste
 ---@return any[]?
 function arguments.given(rules, step, field)
   return rules.values[arguments.key_of(step, field)] or rules.values[field]
+end
+
+--- True if the rules have given the value, as a user or as a part of a parameter.
+---@param rules phub.simulation.rules
+---@param step phub.simulation.step
+---@param value any
+---@param path string
+---@return boolean
+function arguments.is_given(rules, step, value, path)
+  for field in path:gmatch "[^.]+" do
+    if arguments.given(rules, step, field) then return true end
+  end
+  return rules.claims[value] ~= nil
+end
+
+--- True if the step has an edge value that the rules have not given.
+---@param step phub.simulation.step
+---@param rules phub.simulation.rules
+---@return boolean
+function arguments.has_edge(step, rules)
+  local is_found = false
+  arguments.each(step, function(value, _, _, key, path)
+    local is_edge_key = arguments.IS_EDGE[key] and not arguments.is_given(rules, step, key, path)
+    local is_edge = arguments.IS_EDGE[value] and not arguments.is_given(rules, step, value, path)
+    is_found = is_found or is_edge or is_edge_key or false
+  end)
+  return is_found
 end
 
 --- A value of a reply, or a reference to it if it may be a random id.

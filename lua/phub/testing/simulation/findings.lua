@@ -1,5 +1,6 @@
 -- Judges a problem, and shortens the script that shows it.
 local arguments = require "phub.testing.simulation.arguments"
+local fit = require "phub.testing.simulation.fit"
 local Run = require "phub.testing.simulation.run"
 local scripts = require "phub.testing.simulation.scripts"
 local shrink = require "phub.testing.shrink"
@@ -14,45 +15,44 @@ local BUDGET = 300 -- in short runs
 local STEPS_OF_SHORT_RUN = 50
 local OVERRUN_COSTS = { work = 10, memory = 20, cpu = BUDGET }
 
-local function has_edge(script)
-  local is_found = false
-  for _, step in ipairs(script.steps) do
-    arguments.each(step, function(value, _, _, key)
-      is_found = is_found or arguments.IS_EDGE[value] or arguments.IS_EDGE[key]
-    end)
-  end
-  return is_found
-end
-
 -- The rules' own values stay, since others may be invalid.
 local function simplify_arguments(step, rules, try)
-  arguments.each(step, function(value, field, container, key)
-    if arguments.given(rules, step, field) or value == 1 then return end
+  arguments.each(step, function(value, _, container, key, path)
+    if arguments.is_given(rules, step, value, path) or value == 1 then return end
     if type(value) == "number" then return try(container, key, 1) or try(container, key, 2) end
     if arguments.IS_EDGE[value] then return try(container, key, rules.users[1]) end
   end)
 end
 
----@param script phub.simulation.script
 ---@param problem phub.simulation.problem
 ---@return phub.simulation.severity
-function findings.severity_of(script, problem)
+function findings.severity_of(problem)
   if problem.kind == "advice" then return "note" end
   if problem.kind == "effect" or problem.invented and not IGNORES_ANSWERS[problem.kind] then return "unchecked" end
-  local is_warning = IS_WARNING[problem.kind] or problem.kind == "raised" and has_edge(script)
+  local is_warning = IS_WARNING[problem.kind] or problem.kind == "raised" and problem.is_after_edge
   return is_warning and "warning" or "error"
 end
 
---- Returns a short script with the same problem, and that problem as the script shows it.
+local function copy_of(script) return assert(load("return " .. scripts.source_of(script)))() end -- without shared tables
+
+--- The steps up to the problem, without the requests that were refused before.
+local function effective_steps(run, problem, steps)
+  local effective = {}
+  for i = 1, problem.step_count do
+    local status = run.record.statuses[steps[i].id] or 200
+    if status == 200 or i == problem.step_count then table.insert(effective, steps[i]) end
+  end
+  return effective
+end
+
 ---@param run phub.simulation.run
----@param original phub.simulation.problem
+---@param problem phub.simulation.problem
 ---@return phub.simulation.script
----@return phub.simulation.problem
-function findings.shrink(run, original)
-  local script = assert(load("return " .. scripts.source_of(run.script)))() -- a copy without shared tables
-  local problem = original
-  local budget = BUDGET
-  local max_work = original.kind == "endless" and run.overrun == "work" and Run.MAX_WORK // 20 or nil
+---@return phub.simulation.run?  that has played this script with the usual bounds
+local function shorten(run, problem)
+  local script, budget = copy_of(run.script), BUDGET
+  local max_work = problem.kind == "endless" and run.overrun == "work" and Run.MAX_WORK // 20 or nil
+  local invented, played = problem.invented, nil
 
   -- Keeps the change if the problem stays.
   local function try(container, key, value)
@@ -62,12 +62,20 @@ function findings.shrink(run, original)
     local attempt = Run.play(script, max_work)
     budget = budget - (OVERRUN_COSTS[attempt.overrun] or 1) - #script.steps // STEPS_OF_SHORT_RUN
     local found = attempt:find(problem.cause)
-    if found and (problem.invented or not found.invented) then problem = found else container[key] = former end
-    return problem == found
+    if not found or found.invented and not invented then
+      container[key] = former
+      return false
+    end
+    invented = found.invented
+    played = not max_work and attempt or nil
+    return true
   end
 
   local function try_steps(steps) return try(script, "steps", steps) end
 
+  if not try_steps(effective_steps(run, problem, script.steps)) then
+    try_steps { table.unpack(script.steps, 1, problem.step_count) }
+  end
   try(script, "nodes", nil)
   shrink(script.steps, try_steps)
   for _, step in ipairs(script.steps) do
@@ -75,19 +83,32 @@ function findings.shrink(run, original)
     simplify_arguments(step, run.rules, try)
   end
   shrink(script.steps, try_steps)
-  if not max_work then return script, problem end
-  local confirmed = Run.play(script):find(problem.cause)
-  if confirmed then return script, confirmed end
-  return run.script, original
+  return script, played
 end
 
---- The errors and warnings of a script, one on each line.
+--- Returns the problem as a short script shows it, and that script. Without a script, the problem has not repeated.
+---@param run phub.simulation.run
+---@param original phub.simulation.problem
+---@return phub.simulation.problem
+---@return phub.simulation.script?
+function findings.shrink(run, original)
+  local script, played = shorten(run, original)
+  played = played or Run.play(script)
+  if not played:find(original.cause) then played = Run.play(copy_of(run.script)) end
+  local problem = played:find(original.cause)
+  if not problem then return original end
+  fit.record(played)
+  return problem, played.script
+end
+
+--- The errors and warnings of a script, one on each line, after the reason why it no longer fits.
 ---@param script phub.simulation.script
 ---@return string?
 function findings.replay(script)
-  local lines = {}
-  for _, problem in ipairs(Run.play(script).problems) do
-    local severity = findings.severity_of(script, problem)
+  local run = Run.play(script)
+  local lines = { fit.check(run) }
+  for _, problem in ipairs(run.problems) do
+    local severity = findings.severity_of(problem)
     local fails = severity == "error" or severity == "warning"
     if fails then table.insert(lines, ("%s: %s: %s"):format(severity, problem.kind, problem.text)) end
   end

@@ -30,26 +30,29 @@ local sorted_keys = require "phub.internal.sorted_keys"
 local LENGTHS = { 10, 50, 50 }
 local CLUSTER_EVERY = 8
 local GROWTH_STEPS, GROWTH_BYTES, GROWTH_FACTOR = 1200, 2000, 1.7
-local YEAR_MS = 400 * 86400000
 local SHOWN_REFUSALS = 5
 
 local function new_script(search, seed)
   return { app = search.options.app, rules = search.options.rules, seed = seed, steps = {} }
 end
 
-local function is_new(set, script, problem)
-  local key = findings.severity_of(script, problem) .. " " .. problem.cause
+local function is_new(set, problem)
+  local key = findings.severity_of(problem) .. " " .. problem.cause
   local was_absent = not set[key]
   set[key] = true
   return was_absent
 end
 
-local function report(search, script, problem)
-  if not is_new(search.reported, script, problem) then return end
-  local severity, text, spec = findings.severity_of(script, problem), problem.text, nil
+---@param script? phub.simulation.script  that shows the problem
+local function report(search, problem, script)
+  if not is_new(search.reported, problem) then return end
+  local severity, text, spec = findings.severity_of(problem), problem.text, nil
   if severity == "error" then search.has_error = true end
-  if severity == "error" or severity == "warning" then
+  local fails = severity == "error" or severity == "warning"
+  if fails and script then
     spec = scripts.spec_of(script, "has no finding: " .. problem.cause)
+  elseif fails then
+    text = text .. " (the same steps did not repeat this, so there is no test)"
   elseif severity == "unchecked" and problem.kind ~= "effect" then
     text = ("%s (after an invented answer of `%s`)"):format(text, problem.invented)
   end
@@ -59,8 +62,8 @@ end
 local function judge(search, run)
   for _, problem in ipairs(run.problems) do
     if problem.kind == "effect" or problem.kind == "advice" then
-      report(search, run.script, problem)
-    elseif is_new(search.shrunk, run.script, problem) then
+      report(search, problem)
+    elseif is_new(search.shrunk, problem) then
       search.options.progress "shrinking a failure"
       report(search, findings.shrink(run, problem))
     end
@@ -105,11 +108,10 @@ local function find_growth(search)
       for _ = 1, GROWTH_STEPS // 2 do
         generator:add()
         local latest = run.problems[#run.problems]
-        if latest and latest ~= judged and findings.severity_of(run.script, latest) == "error" then return end
+        if latest and latest ~= judged and findings.severity_of(latest) == "error" then return end
         judged = latest
       end
-      run:finish()
-      table.insert(run.script.steps, { "wait", ms = YEAR_MS })
+      generator:add { "rest" }
       sizes[half] = sizes_of(run.actors)
     end
   end)
@@ -139,6 +141,10 @@ local function report_gaps(search)
   for _, fn in ipairs(model.survey.functions) do
     local is_missing = not (model.functions[fn.place] or is_listed[fn.place])
     if is_missing then unchecked("unreached", problems.describe(fn.place, fn.line, "it never ran")) end
+  end
+  if not model.has_success then
+    local text = "%s: no call that writes has succeeded: give `values`, `users` or `setup` in a rules file"
+    search.options.report("warning", "unreached", text:format(search.options.app))
   end
   if model.invented then
     unchecked("service", ("its answers were invented: give `%s` in the rules file"):format(model.invented))

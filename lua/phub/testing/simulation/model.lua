@@ -11,6 +11,7 @@ local core = require "phub.core"
 ---@field accepted table<string, { has_user: boolean?, [integer]: any }>  arguments, by TYPE.METHOD.PARAMETER
 ---@field prefixes table<string, { count: integer, [integer]: phub.simulation.step }>  by TYPE.METHOD
 ---@field has_requests? boolean
+---@field has_success? boolean  of a call that writes, or of any call if none does
 ---@field has_rested? boolean
 ---@field invented? string
 local Model = {}
@@ -67,12 +68,24 @@ local function note_calls(self, run, random)
   end
 end
 
+local function has_success(self, run)
+  local writes = {}
+  for _, action in ipairs(self.survey.actions) do
+    if action.writes then writes[action.type .. "." .. action.method] = true end
+  end
+  for _, call in ipairs(run.record.calls) do
+    if writes[call.type .. "." .. call.method] or not next(writes) then return true end
+  end
+  return false
+end
+
 ---@param run phub.simulation.run  finished
 ---@param random phub.testing.random
 function Model:learn(run, random)
   self.runs = self.runs + 1
   self.has_requests = self.has_requests or run.services.requests[1] ~= nil
   self.has_rested = self.has_rested or run.actors ~= nil or not run.rules.at_rest
+  self.has_success = self.has_success or has_success(self, run)
   self.invented = self.invented or run.services.invented
   for place in pairs(run.functions) do self.functions[place] = true end
   for method, outcomes in pairs(run.record.outcomes) do
@@ -87,8 +100,9 @@ end
 ---@return boolean
 function Model:is_for_backend(action)
   if action.kind == "list" or next(action.admitted) then return false end
+  if action.has_allow and action.uses_caller then return false end
   if not action.has_changing_access then return true end
-  if action.uses_caller or not action.writes then return false end
+  if not action.writes then return false end
   for _, other in ipairs(self.survey.actions) do
     local may_grant_access = other.writes and next(other.admitted) ~= nil
     if may_grant_access then

@@ -9,6 +9,8 @@ local problems = {}
 ---@field text string  begins with the place, if that is known
 ---@field cause string
 ---@field invented? string  the service whose answer was invented before
+---@field step_count? integer  the steps that had begun
+---@field is_after_edge? boolean  one of them had an edge value
 
 local PLACE = "^[^:]+:%d+"
 local MAX_BYTES = 500

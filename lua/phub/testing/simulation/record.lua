@@ -2,6 +2,14 @@
 local json = require "phub.json"
 local scripts = require "phub.testing.simulation.scripts"
 
+---@class phub.simulation.lost_reference  to a reply that was missing when the step began
+---@field reply_of integer
+---@field path string
+---@field container table  holds the reference in the script
+---@field key any
+---@field value string  which has replaced it
+---@field is_misfit boolean  the request has succeeded, and its reply lacks a field
+
 ---@class phub.simulation.record
 ---@field write_count integer  of all methods but readers
 ---@field outcomes table<string, table<string, true>>  "ok" or a refusal, by TYPE.METHOD
@@ -13,13 +21,18 @@ local scripts = require "phub.testing.simulation.scripts"
 ---@field replies table<string, any>  the scalars of replies, by the step's id and the path
 ---@field values { value: any, reply_of: integer, path: string, name: string }[]  the same in order
 ---@field first_reply table<any, table>  the first of those with each value
+---@field statuses table<integer, integer>  by the step's id
+---@field results table<integer, any>  of the successful requests, by the step's id
+---@field lost phub.simulation.lost_reference[]
 local Record = {}
 Record.__index = Record
+
+local UNKNOWN = "unknown"
 
 ---@return phub.simulation.record
 function Record.new()
   return setmetatable({ write_count = 0, outcomes = {}, touched = {}, names = {}, admitted = {}, calls = {},
-    answered = {}, replies = {}, values = {}, first_reply = {} }, Record)
+    answered = {}, replies = {}, values = {}, first_reply = {}, statuses = {}, results = {}, lost = {} }, Record)
 end
 
 local function entry(map, key)
@@ -48,6 +61,7 @@ function Record:add_reply(step, status, text)
   local is_call = step[1] == "call" or step[1] == "private"
   local result = nil
   if text then result = json.decode(text) end
+  self.statuses[step.id] = status
   if is_call then
     table.insert(self.answered, { step = step, status = status })
     local outcomes = entry(self.outcomes, step.type .. "." .. step.method)
@@ -55,6 +69,7 @@ function Record:add_reply(step, status, text)
     if status == 403 then outcomes.forbidden = true end
   end
   if status ~= 200 then return end
+  self.results[step.id] = result
   if is_call then
     table.insert(entry(self.admitted, step.type .. ":" .. step.name), step.user)
     table.insert(self.calls,
@@ -67,14 +82,37 @@ function Record:add_reply(step, status, text)
   end)
 end
 
+--- False if the path only leads past the end of a list, which a correction may have shortened.
+local function lacks_field(result, path)
+  for name in path:gmatch "[^.]+" do
+    local index = math.tointeger(tonumber(name))
+    if type(result) ~= "table" then return true end
+    result = result[name] or result[index]
+    if result == nil then return index == nil end
+  end
+  return true
+end
+
+local function look_up(self, reference, container, key)
+  local id, path = reference.reply_of, reference.path
+  local value = self.replies[id .. path]
+  if value then return value end
+  local is_misfit = self.statuses[id] == 200 and lacks_field(self.results[id], path)
+  table.insert(self.lost,
+    { reply_of = id, path = path, container = container, key = key, value = UNKNOWN, is_misfit = is_misfit })
+  return UNKNOWN
+end
+
 --- A copy in which references to replies are replaced. Scripts need those, since random ids change as they shrink.
 ---@param value any
+---@param container? table  that has the value
+---@param key? any
 ---@return any
-function Record:resolve(value)
+function Record:resolve(value, container, key)
   if type(value) ~= "table" then return value end
-  if value.reply_of and value.path then return self.replies[value.reply_of .. value.path] or "unknown" end
+  if value.reply_of and value.path then return look_up(self, value, container, key) end
   local copy = {}
-  for key, inner in pairs(value) do copy[key] = self:resolve(inner) end
+  for _, name in ipairs(scripts.keys_of(value)) do copy[name] = self:resolve(value[name], value, name) end
   return copy
 end
 

@@ -1,4 +1,5 @@
 -- Loads and checks a rules file. Each run and each node has its own copy.
+local loading = require "phub.testing.simulation.loading"
 local Random = require "phub.testing.random"
 local schema = require "phub.internal.schema"
 local scripts = require "phub.testing.simulation.scripts"
@@ -59,9 +60,13 @@ local function simulated_os(wall_ms)
 end
 
 -- Outside the nodes, Lua's own `pairs`, `math.random` and clocks differ from one OS process to the next.
-local function repeatable_globals(run)
+local function outside_globals(file, run)
   math.randomseed(Random.new(run.seed):seed())
-  return setmetatable({ pairs = sorted_pairs, os = simulated_os(run.wall_ms) }, { __index = _G })
+  local globals = setmetatable({ pairs = sorted_pairs, os = simulated_os(run.wall_ms) }, { __index = _G })
+  function globals.require(name)
+    return loading.run(file, function() return require(name) end) -- also later, in a rule
+  end
+  return globals
 end
 
 --- Raises if the file is invalid.
@@ -71,9 +76,9 @@ end
 return function(file, run)
   local given = {}
   if file then
-    local chunk, problem = loadfile(file, "t", run and repeatable_globals(run) or _G)
+    local chunk, problem = loadfile(file, "t", run and outside_globals(file, run) or _G)
     if not chunk then error(problem, 0) end
-    given = chunk()
+    if run then given = loading.run(file, chunk) else given = chunk() end
   end
   if type(given) ~= "table" then error(file .. " must return a table", 0) end
   local field, problem = schema.check(given, FIELDS)

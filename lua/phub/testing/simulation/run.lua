@@ -1,4 +1,5 @@
 -- Performs the steps of a script on a simulated cluster, and collects the problems. All clients use the first node.
+local arguments = require "phub.testing.simulation.arguments"
 local core = require "phub.core"
 local load_rules = require "phub.testing.simulation.rules"
 local problems = require "phub.testing.simulation.problems"
@@ -19,8 +20,11 @@ local testing = require "phub.testing"
 ---@field pending table<integer, phub.simulation.step>  the unanswered requests, by id
 ---@field results table<string, { value: any }>  of other jobs
 ---@field skipped_ms number  by which the clocks have jumped
+---@field step_count integer  that have begun
+---@field has_edge? boolean  one of them has had an edge value
 ---@field is_over? true  a problem prevents further steps
 ---@field overrun? string  see OVERRUNS
+---@field signatures? table<string, string>  of the methods and lists that a played script uses, by TYPE.METHOD
 ---@field survey? phub.simulation.survey
 ---@field actors? table<string, table<string, table>>  the states at the last moment of rest
 local Run = {}
@@ -33,10 +37,12 @@ local FIRST_TIME = 1700000000000
 local STEP_MS, SLOW_STEP_MS = 100, 500
 local LONGEST_WAIT_MS = 2 * MINUTE -- a longer one moves the clocks
 local WAKE_MS = 70 * SECOND -- within which sleeping actors notice that
+local SLEEP_MS = 70 * SECOND -- within which idle actors fall asleep, by default
 local REST_MS, SUSPENDED_MS, UNANSWERED_MS = 40 * SECOND, 100 * SECOND, 5 * MINUTE
 local QUIET_MS, QUIET_ATTEMPTS = 300, 5
 local MAX_IDLE_WORK = 2000000
 local MAX_YEARS = 40
+local MAX_ROUNDS = 10 -- of so many years, while the final rule fails
 local FREQUENT_MS = 10 * SECOND -- timers this frequent make further years too expensive
 local OVERRUNS = {
   work = "a loop, or a chain of messages, does not end",
@@ -51,6 +57,8 @@ local EVENTS = {}
 function EVENTS.problem(self, kind, text)
   local problem = problems.new(kind, text)
   problem.invented = self.services.invented
+  problem.step_count = self.step_count
+  problem.is_after_edge = self.has_edge
   if not self:find(problem.cause) then table.insert(self.problems, problem) end
 end
 
@@ -119,11 +127,13 @@ local function pass_until(self, ms, condition)
 end
 
 --- Ends early if frequent timers make the wait expensive. Work without a pause continues, since it may be endless.
-local function idle(self, ms)
+---@param is_enough? fun(): boolean
+local function idle(self, ms, is_enough)
   local _, first_total = ask(self, 1, "read_meter")
   pass_until(self, ms, function()
     local unbroken, total = ask(self, 1, "read_meter")
-    return total - unbroken - first_total > MAX_IDLE_WORK
+    local is_expensive = total - unbroken - first_total > MAX_IDLE_WORK
+    return is_expensive or is_enough and is_enough()
   end)
 end
 
@@ -168,15 +178,24 @@ local function restart(self, number)
   for _, id in ipairs(number == 1 and sorted_keys(self.pending) or {}) do send(self, self.pending[id]) end
 end
 
--- No request may span the jump, since its key would expire. A sleeping task notices the jump only after a restart.
+local function is_asleep(self)
+  for number = 1, self.is_over and 0 or #self.cluster do
+    if ask(self, number, "has_awake_actor") then return false end
+  end
+  return true
+end
+
+--- Fires the timers that become due. No request may span the jump, since its key would expire.
+--- An actor or a task that is awake would take the jump for a correction of its clock, so its node restarts.
 local function move_clocks(self, ms)
+  idle(self, SLEEP_MS, function() return is_asleep(self) end)
   drain(self)
   for number, node in ipairs(self.cluster) do
     if self.skipped_ms == 0 then ask(self, number, "excuse_timers") end
     node:set_time(wall_ms(self) + ms)
   end
   self.skipped_ms = self.skipped_ms + ms
-  for number = 1, activity_of(self).task and #self.cluster or 0 do restart(self, number) end
+  for number = 1, is_asleep(self) and 0 or #self.cluster do restart(self, number) end
   idle(self, WAKE_MS)
 end
 
@@ -184,9 +203,10 @@ local STEPS = {}
 
 function STEPS.wait(self, step)
   if step.ms <= LONGEST_WAIT_MS then return idle(self, step.ms) end
-  idle(self, REST_MS)
   move_clocks(self, step.ms)
 end
+
+function STEPS.rest(self) self:finish() end
 
 function STEPS.service(self, step) table.insert(self.services.faults, step.fault) end
 
@@ -198,6 +218,7 @@ function STEPS.crash(self, step)
 end
 
 local function request(self, given)
+  self.has_edge = self.has_edge or arguments.has_edge(given, self.rules)
   local step = self.record:resolve(given)
   step.name = step.name and tostring(step.name)
   step.args = step.args or {}
@@ -209,7 +230,9 @@ end
 ---@param step phub.simulation.step
 function Run:perform(step)
   local perform = STEPS[step[1]] or request
-  if not self.is_over then perform(self, step) end
+  if self.is_over then return end
+  self.step_count = self.step_count + 1
+  perform(self, step)
 end
 
 -- ---- The end
@@ -230,6 +253,7 @@ local function read_at_rest(self)
   end
 end
 
+---@return string? failure  of `at_rest`
 local function rest(self, is_final)
   drain(self)
   run_job(self, 1, "view", sorted_keys(self.record.touched))
@@ -237,31 +261,45 @@ local function rest(self, is_final)
   if self.is_over or not (self.actors and self.rules.at_rest) then return end
   local world = { actors = self.actors, calls = self.record.calls, requests = self.services.requests }
   world.is_final = is_final
-  local failure = problems.try("at_rest", self.rules.at_rest, core.copy(world))
-  if failure then EVENTS.problem(self, "rule", failure) end
+  return (problems.try("at_rest", self.rules.at_rest, core.copy(world)))
 end
 
 --- A jump fires only one timer of a chain, and ends only one sleep of a task. So years pass until nothing runs.
+---@return boolean is_finished  false if timers or tasks still run
 local function follow_timers(self)
   for _ = 1, MAX_YEARS do
     local count = self.record.write_count
     local function has_run() return self.record.write_count > count end
     move_clocks(self, 400 * DAY)
-    if not (has_run() or activity_of(self).task) then return end
+    if not (has_run() or activity_of(self).task) then return true end
     count = self.record.write_count
-    if pass_until(self, FREQUENT_MS, has_run) then return end
+    if pass_until(self, FREQUENT_MS, has_run) then break end
   end
+  return false
+end
+
+--- The rule may only be waiting for the end of a long chain of timers.
+---@return string? failure
+local function rest_finally(self, rounds)
+  local failure
+  for _ = 1, rounds do
+    local is_finished = follow_timers(self)
+    if self.rules.at_rest then pass(self, WAKE_MS) end
+    failure = rest(self, true)
+    if is_finished or not failure then return failure end
+  end
+  return failure .. " (timers or tasks were still running)"
 end
 
 --- Checks the application at rest, and again over a year later.
 function Run:finish()
   idle(self, REST_MS)
   self.services.faults = {}
-  rest(self, false)
+  local early_failure = rest(self, false)
+  if early_failure then EVENTS.problem(self, "rule", early_failure) end
   for _, ms in ipairs { HOUR, DAY, 40 * DAY } do move_clocks(self, ms) end
-  follow_timers(self)
-  if self.rules.at_rest then pass(self, WAKE_MS) end
-  rest(self, true)
+  local failure = rest_finally(self, early_failure and 1 or MAX_ROUNDS)
+  if failure then EVENTS.problem(self, "rule", failure) end
   for number = 1, #self.cluster do collect_functions(self, number) end
 end
 
@@ -286,7 +324,7 @@ end
 ---@return phub.simulation.run
 function Run.with(script, fn, max_work)
   local self = setmetatable({ script = script, record = Record.new(), problems = {}, functions = {}, pending = {},
-    results = {}, skipped_ms = 0 }, Run)
+    results = {}, skipped_ms = 0, step_count = 0 }, Run)
   self.rules = load_rules(script.rules, { seed = script.seed or 1, wall_ms = function() return wall_ms(self) end })
   self.services = Services.new(self.rules, function(failure) EVENTS.problem(self, "rule", failure) end)
   self.cluster = testing.cluster {
@@ -305,6 +343,12 @@ end
 ---@return phub.simulation.run  finished
 function Run.play(script, max_work)
   return Run.with(script, function(self)
+    self.signatures = {}
+    for _, step in ipairs(self.is_over and {} or script.steps) do
+      if step.method then
+        self.signatures[step.type .. "." .. step.method] = ask(self, 1, "signature_of", step[1], step.type, step.method)
+      end
+    end
     for _, step in ipairs(script.steps) do self:perform(step) end
     self:finish()
   end, max_work)

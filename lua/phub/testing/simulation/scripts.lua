@@ -8,10 +8,11 @@ local scripts = {}
 ---@field rules? string
 ---@field seed? integer  default 1
 ---@field nodes? integer  default 1
+---@field params? table<string, string>  the names of the parameters when the test was printed, by TYPE.METHOD
 ---@field steps phub.simulation.step[]
 
 ---@class phub.simulation.step
----@field [1] "call"|"private"|"view"|"list"|"watch"|"wait"|"crash"|"service"|"allow"
+---@field [1] "call"|"private"|"view"|"list"|"watch"|"wait"|"crash"|"service"|"allow"|"rest"
 ---@field id? integer  of a request
 ---@field type? string
 ---@field name? any  like each argument, it may be { reply_of = ID, path = PATH }
@@ -29,10 +30,12 @@ local CALL = { "id", "type", "name", "method" }
 local REQUIRED = {
   call = CALL, private = CALL, view = { "id", "type", "name" }, list = { "id", "type", "method" },
   watch = { "id", "type", "name", "ms" }, wait = { "ms" }, crash = {}, service = { "fault" }, allow = {},
+  rest = {},
 }
 local text, positive = schema.string(4096), schema.integer(1)
 local SCRIPT = {
   app = text, rules = text, seed = schema.integer(math.mininteger), nodes = schema.integer(1, 64), steps = schema.table,
+  params = schema.table,
 }
 local STEP = {
   text, id = positive, type = text, name = function() end, method = text, args = schema.table, user = text,
@@ -132,7 +135,8 @@ function scripts.spec_of(script, title)
   end
   local lines = { ("it(%s, function()"):format(scalar_source(title)), head .. "steps = {" }
   for _, step in ipairs(script.steps) do table.insert(lines, "    " .. scripts.source_of(step) .. ",") end
-  return table.concat(lines, "\n") .. "\n  } }\nend)\n"
+  local params = script.params and ", params = " .. scripts.source_of(script.params) or ""
+  return ("%s\n  }%s }\nend)\n"):format(table.concat(lines, "\n"), params)
 end
 
 return scripts

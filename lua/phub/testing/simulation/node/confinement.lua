@@ -3,6 +3,7 @@
 -- This guards against a program's ordinary effects. It is no protection against a hostile one.
 local core = require "phub.core"
 local declarations = require "phub.testing.declarations"
+local loading = require "phub.testing.simulation.loading"
 local phub = require "phub"
 local program = require "phub.internal.program"
 local refused = require "phub.testing.refused"
@@ -11,7 +12,6 @@ local confinement = {}
 
 local DATABASE = "postgresql://simulated"
 local SECRET = "the secret of gateways in phub simulate"
-local PURE_LIBRARIES = { "cjson", "cjson.safe", "lpeg", "lua-utf8", "mime.core", "socket.core" } -- see refused.lua
 local LOOKUPS = { "toip", "tohostname", "getaddrinfo", "getnameinfo" }
 
 local function do_nothing() return true end
@@ -24,7 +24,7 @@ end
 ---@param listed string[]
 local function restrict_libraries(listed)
   local is_allowed = {}
-  for _, names in ipairs { PURE_LIBRARIES, listed } do
+  for _, names in ipairs { loading.PURE_LIBRARIES, listed } do
     for _, name in ipairs(names) do is_allowed[name] = true end
   end
   for i = #package.searchers - 1, #package.searchers do -- the two for C

@@ -100,6 +100,15 @@ return function(agent, given_native, rules_file, libraries, max_work)
     end }
   end
 
+  function agent.signature_of(kind, type_name, method)
+    local def = registry.get(type_name) or {}
+    if kind == "private" then return rules.calls[type_name .. "." .. method] end
+    if kind ~= "list" then return def.public and def.public[method] end
+    local list = def.lists and def.lists[method]
+    return list and (list.params or "")
+  end
+
+  function agent.has_awake_actor() return next(core.process_list(registry.HUB, "local") or {}) ~= nil end
   function agent.functions_run() return functions end
   agent.take_events = detectors.take_events
   agent.activity = detectors.activity

@@ -17,6 +17,7 @@ local states = require "phub.actor.state.states"
 ---@field writes boolean
 ---@field admitted table<string, string[]>  users, by the actor's name
 ---@field has_changing_access? boolean  `allow` depends on a state
+---@field has_allow? boolean
 ---@field uses_caller? boolean
 
 ---@class phub.simulation.survey : phub.simulation.source
@@ -37,18 +38,28 @@ local function texts_of(chunk)
   return texts
 end
 
---- True if a function, or a local function that it uses, has the constant "caller".
-local function mentions_caller(fn, seen)
+--- True if a function has the constant "caller", or uses one that does: a local one, a method, or one of a module.
+local function mentions_caller(fn, methods, seen)
   if seen[fn] or not program.has_function(fn) then return false end
   seen[fn] = true
+  local code, used, tables = string.dump(fn, true), {}, { methods }
+  if code:find("caller", 1, true) then return true end
   for i = 1, debug.getinfo(fn, "u").nups do
-    if mentions_caller(select(2, debug.getupvalue(fn, i)) or false, seen) then return true end
+    local _, value = debug.getupvalue(fn, i)
+    table.insert(type(value) == "table" and tables or used, value or false)
   end
-  return string.dump(fn, true):find("caller", 1, true) ~= nil
+  for name in code:gmatch "[%a_][%w_]*" do
+    for _, members in ipairs(tables) do table.insert(used, rawget(members, name) or false) end
+  end
+  for _, other in ipairs(used) do
+    if type(other) == "function" and mentions_caller(other, methods, seen) then return true end
+  end
+  return false
 end
 
 -- An `allow` that raises counts as admitting, so that a run reports it.
 local function ask_allow(def, action, names, rules)
+  action.has_allow = true
   action.has_changing_access = def.allow_takes_state
   for _, name in ipairs(names) do
     local users = {}
@@ -79,7 +90,7 @@ local function add_type(survey, def, rules)
     local action = {
       kind = kind, type = def.name, method = method, params = signature.parse(text or ""), admitted = {},
       needs_actor = plan and plan.needs_actor, writes = plan and not plan.is_reader,
-      uses_caller = plan and mentions_caller(def.methods[method], {}),
+      uses_caller = plan and mentions_caller(def.methods[method], def.methods, {}),
     }
     if def.allow and kind ~= "private" and kind ~= "list" then ask_allow(def, action, names, rules) end
     table.insert(survey.actions, action)

@@ -1,0 +1,84 @@
+-- A pass hides nothing, and a correct application is not blamed.
+local support = require "spec.simulate.support"
+local testing = require "phub.testing"
+
+local box, go, replay = support.box, support.go, support.replay
+
+describe("time that passes", function()
+  after_each(support.finish)
+  local DAY = 86400000
+  local LOAN = 'if self.is_due then error "overdue" end actor.after(30 * 86400000, "due")'
+  local DUE = "function Box:due() self.is_due = true end"
+
+  for name, options in pairs { ["falls asleep"] = "", ["stays awake"] = "sleep_after = 1e12" } do
+    it("fires the timer of an actor that " .. name, function()
+      local app = box(LOAN, options) .. DUE
+      assert.equal("passes", replay(app, nil, { go("a", 1), { "wait", ms = 29 * DAY }, go("a", 2) }))
+      assert.matches("overdue", replay(app, nil, { go("a", 1), { "wait", ms = 31 * DAY }, go("a", 2) }))
+    end)
+
+    it("ends a long chain of an actor that " .. name .. " before the final rule", function()
+      local app = box('self.n = (self.n or 0) + 1 if self.n < 48 then actor.after(30 * 86400000, "go") end', options)
+      local rules = "return { at_rest = function(world) return not world.is_final or world.actors.box.a.n == %d end }"
+      assert.equal("passes", replay(app, rules:format(48)))
+      assert.matches("error: rule: [^(]*$", replay(app, rules:format(49)))
+    end)
+  end
+
+  it("includes the end of a run in the step `rest`", function()
+    local app = box(LOAN) .. DUE
+    assert.matches("overdue", replay(app, nil, { go("a", 1), { "rest" }, go("a", 2) }))
+  end)
+end)
+
+describe("an error is only a warning", function()
+  after_each(support.finish)
+  local APP = box("", 'public = { go = "", set = "page: { n: integer }, to: string?" }') ..
+    "function Box:set(page) self.n = page.n end function Box:go() error 'x' end"
+
+  local function set(id, n, to)
+    return { "call", type = "box", name = "a", method = "set", args = { page = { n = n }, to = to }, id = id }
+  end
+
+  it("after an edge value", function()
+    assert.matches("warning: raised", replay(APP, nil, { set(1, 0), go("a", 2) }))
+    assert.matches("error: raised", replay(APP, nil, { go("a", 1), set(2, 0) }))
+  end)
+
+  it("if the rules have not given that value", function()
+    for _, rules in ipairs { "values = { n = { 0 } }", "values = { page = { { n = 0 } } }" } do
+      assert.matches("error: raised", replay(APP, "return { " .. rules .. " }", { set(1, 0), go("a", 2) }))
+    end
+    assert.matches("error: raised", replay(APP, "return { users = { 'Ann' } }", { set(1, 1, "Ann"), go("a", 2) }))
+  end)
+end)
+
+describe("a printed test", function()
+  after_each(support.finish)
+
+  local function replay_with(signature, reply)
+    local script = support.script(box("return " .. reply, ("public = { go = '', take = %s }"):format(signature)) ..
+      "function Box:take() end")
+    local args = { item = { code = { reply_of = 1, path = ".codes.1" } } }
+    script.steps[2] = { "call", type = "box", name = "a", method = "take", args = args, id = 2 }
+    script.params = { ["box.go"] = "", ["box.take"] = "item item.code" }
+    return select(2, pcall(testing.replay, script)) or "passes"
+  end
+
+  local SIGNATURE, REPLY = "'item: { code: string }'", "{ codes = { 'abcdef' } }"
+
+  it("passes after a correction", function()
+    assert.equal("passes", replay_with(SIGNATURE, REPLY))
+    assert.equal("passes", replay_with("'item: { code: integer }'", REPLY))
+    assert.equal("passes", replay_with("'item: { code: string }, note: string?'", REPLY))
+    assert.equal("passes", replay_with(SIGNATURE, "{ codes = {} }"))
+    assert.equal("passes", replay_with(SIGNATURE, "nil, 'refused'"))
+  end)
+
+  it("fails if its steps no longer fit", function()
+    assert.matches("step 2 .*'item item.code n'", replay_with("'item: { code: string }, n: integer'", REPLY))
+    assert.matches("step 2 no longer fits", replay_with("'item: { id: string }'", REPLY))
+    assert.matches("box.take cannot be called", replay_with("nil", REPLY))
+    assert.matches("id 1 has no '.codes.1'", replay_with(SIGNATURE, "{ ids = { 'abcdef' } }"))
+  end)
+end)
