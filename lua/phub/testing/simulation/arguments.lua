@@ -1,4 +1,5 @@
 -- Draws the arguments of a request from its signature.
+local hints = require "phub.testing.simulation.hints"
 local scripts = require "phub.testing.simulation.scripts"
 
 local arguments = {}
@@ -13,8 +14,6 @@ local EDGES = { -- the first of each kind is drawn most often
   },
 }
 local LENGTHS = { 0, 1, 1, 1, 2, 3 }
-local RECENT_VALUES = 60
-local MIN_ID_BYTES = 6
 
 ---@type table<any, true>
 arguments.IS_EDGE = {}
@@ -22,12 +21,12 @@ for _, edges in pairs(EDGES) do
   for _, value in ipairs(edges) do arguments.IS_EDGE[value] = true end
 end
 
---- Visits each scalar in a step's arguments, with the name of its field. References to replies are skipped.
+--- Visits each scalar in a step's arguments, with the name of its field. References are skipped.
 ---@param step phub.simulation.step
 ---@param visit fun(value: any, field: string, container: table, key: any, path: string): any
 function arguments.each(step, visit)
   scripts.each_scalar(step.args, function(value, path, container, key)
-    if container.reply_of then return end
+    if container.reply_of or container.actor_of then return end
     visit(value, path:match "([%a_][%w_]*)[.%d]*$" or "", container, key, path)
   end)
 end
@@ -73,26 +72,11 @@ function arguments.has_edge(step, rules)
   return is_found
 end
 
---- A value of a reply, or a reference to it if it may be a random id.
----@param item table  of record.values
----@return any
-function arguments.refer_to(item)
-  if arguments.IS_EDGE[item.value] or #tostring(item.value) < MIN_ID_BYTES then return item.value end
-  return { reply_of = item.reply_of, path = item.path }
-end
-
--- Favours a field with the parameter's name, and replies of the same actor.
-local function from_reply(generator, kind, field, step)
-  local values, candidates = generator.run.record.values, {}
-  for i = math.max(#values - RECENT_VALUES, 1), #values do
-    local item = values[i]
-    if type(item.value) == kind or math.type(item.value) == kind then
-      local weight = item.path:sub(-#field - 1) == "." .. field and 5 or 1
-      if item.name == step.name then weight = 4 * weight end
-      for _ = 1, weight do table.insert(candidates, item) end
-    end
-  end
-  return candidates[1] and arguments.refer_to(generator.random:pick(candidates))
+local function draw_hint(generator, kind, field, step)
+  local random, is_string = generator.random, kind == "string"
+  return is_string and random:one_in(2) and hints.from_actors(generator, field)
+    or is_string and random:one_in(2) and hints.from_source(generator, field)
+    or random:one_in(2) and hints.from_reply(generator, kind, field, step)
 end
 
 local function draw_scalar(generator, kind, field, step)
@@ -103,8 +87,8 @@ local function draw_scalar(generator, kind, field, step)
     return random:one_in(6) and EDGES[kind][1] or random:pick(EDGES[kind])
   end
   if generator.has.new_texts and is_string and random:one_in(2) then return "text" .. step.id end
-  local replied = random:one_in(2) and from_reply(generator, kind, field, step)
-  if replied then return replied end
+  local hint = draw_hint(generator, kind, field, step)
+  if hint then return hint end
   local accepted = model.accepted[arguments.key_of(step, field)]
   local is_selective = accepted and not accepted.has_user
   if is_selective and random:one_in(2) then return random:pick(accepted) end
@@ -114,11 +98,29 @@ local function draw_scalar(generator, kind, field, step)
   return random:pick(USUAL[kind] or generator.names)
 end
 
+--- The argument for a part of a state: only the declared fields, and the rules' values where they give some.
+local function argument_for(generator, held, shape, step)
+  if shape.kind ~= "record" then return type(held) == "string" and hints.refer_to(generator, held) or held end
+  local record = {}
+  for _, field in ipairs(shape.fields) do
+    local given, value = arguments.given(generator.run.rules, step, field.name), held[field.name]
+    if given then
+      record[field.name] = generator.random:pick(given)
+    elseif value ~= nil then
+      record[field.name] = argument_for(generator, value, field.shape, step)
+    end
+  end
+  return record
+end
+
 local function draw_value(generator, shape, field, step)
   local random, kind = generator.random, shape.kind
   local given = arguments.given(generator.run.rules, step, field)
   local are_elements = given and shape.element and type(given[1]) ~= "table"
   if given and not are_elements then return random:pick(given) end
+  local held = generator.has.states and random:one_in(2) and hints.from_state(generator, shape, field, step)
+  local is_usable = held and (generator.has.edges or not arguments.IS_EDGE[held])
+  if is_usable then return argument_for(generator, held, shape, step) end
   if kind == "record" then return arguments.draw(generator, shape.fields, step) end
   if kind == "any" then kind = random:pick { "string", "integer", "boolean" } end
   if not shape.element then return draw_scalar(generator, kind == "name" and "string" or kind, field, step) end

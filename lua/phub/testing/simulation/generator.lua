@@ -2,6 +2,8 @@
 --
 -- Each run has its own weights of methods, few names, and only some kinds of faults (swarm testing).
 local arguments = require "phub.testing.simulation.arguments"
+local hints = require "phub.testing.simulation.hints"
+local Phases = require "phub.testing.simulation.phases"
 local scripts = require "phub.testing.simulation.scripts"
 local sorted_keys = require "phub.internal.sorted_keys"
 
@@ -13,16 +15,19 @@ local sorted_keys = require "phub.internal.sorted_keys"
 ---@field names string[]
 ---@field actions phub.simulation.action[]  each as often as its weight
 ---@field last_id integer
+---@field last? { action: phub.simulation.action, phase: phub.simulation.phase }  of the last drawn request
+---@field focus table<string, string>  the name of the favoured actor, by type
 local Generator = {}
 Generator.__index = Generator
 
 local MINUTE, DAY = 60000, 86400000
 local WAITS = { 2000, 15000, MINUTE, 20 * MINUTE, DAY, 31 * DAY }
 local MAX_FAULTS = 4 -- that wait for a request
-local REDRAWS = 5
+local REDRAWS = 30
 
 local function new(model, run, random, weights)
   local self = setmetatable({ model = model, run = run, random = random, actions = {}, last_id = 0 }, Generator)
+  self.focus = {}
   for _, action in ipairs(model.survey.actions) do
     for _ = 1, action.writes and random:pick(weights) or 1 do table.insert(self.actions, action) end
   end
@@ -39,6 +44,7 @@ function Generator.varied(model, run, random)
   self.has = {
     edges = random:one_in(2), overlaps = random:one_in(2), waits = random:one_in(2), crashes = random:one_in(4),
     faults = random:one_in(2) and model.has_requests == true, other_actors = true,
+    states = not random:one_in(4), guidance = not random:one_in(4),
   }
   self.names = { table.unpack(users, 1, random:one_in(4) and #users or random:between(1, #users)) }
   return self
@@ -58,6 +64,8 @@ end
 
 local function draw_name(self, action)
   local random, existing = self.random, self.run.record.names[action.type]
+  local favoured = self.has.guidance and self.focus[action.type]
+  if favoured and not random:one_in(6) then return favoured end
   local takes_existing = action.needs_actor or self.has.other_actors and random:one_in(2)
   if existing and takes_existing then return random:one_in(2) and existing[#existing] or random:pick(existing) end
   local name = tostring(random:pick(self.run.rules.values[action.type] or self.names))
@@ -77,22 +85,38 @@ local function draw_user(self, action, name)
   return random:pick(members[1] and random:one_in(2) and members or users)
 end
 
+--- Draws again while the call seems dull in the actor's phase, or needs an actor that does not exist.
+local function draw_target(self)
+  local random, record = self.random, self.run.record
+  local action, name, phase
+  for _ = 0, REDRAWS do
+    action = random:pick(self.actions)
+    name = action.kind ~= "list" and draw_name(self, action) or nil
+    phase = self.model.phases:of(action.type, name and record.states[action.type .. ":" .. name])
+    local is_dull = self.has.guidance and random:between(1, 100) > Phases.interest(phase, action)
+    local lacks_actor = action.needs_actor and not record.names[action.type]
+    if not (is_dull or lacks_actor) then break end
+  end
+  return action, name, phase
+end
+
 local function draw_request(self)
   local random, record = self.random, self.run.record
-  local action = random:pick(self.actions)
-  for _ = 1, REDRAWS do
-    if action.needs_actor and not record.names[action.type] then action = random:pick(self.actions) end
+  local verdict = self.last and record.verdicts[self.last_id]
+  if verdict then Phases.count(self.last.phase, self.last.action, verdict) end
+  local action, name, phase = draw_target(self)
+  self.last = { action = action, phase = phase }
+  if name and record.touched[action.type .. ":" .. name] then
+    self.focus[action.type] = name
+    self.model.phases:visit(phase, self.run, action.type, name)
   end
   self.last_id = self.last_id + 1
-  local step = { action.kind, id = self.last_id, type = action.type, method = action.method }
-  if action.kind ~= "list" then step.name = draw_name(self, action) end
+  local step = { action.kind, id = self.last_id, type = action.type, name = name, method = action.method }
   step.user = draw_user(self, action, step.name)
   if action.params[1] then step.args = arguments.draw(self, action.params, step) end
   if action.kind == "watch" then step.ms = random:pick { 1000, 10000, MINUTE } end
   if self.has.overlaps and not random:one_in(3) then step.overlap = random:pick { 0, 0, 0, 1, 20 } end
-  local is_known = action.admitted[step.name] or self.run.rules.claims[step.name]
-  local replied = not is_known and record.first_reply[step.name]
-  if replied then step.name = arguments.refer_to(replied) end
+  if name and not action.admitted[name] then step.name = hints.refer_to(self, name, action.type) end
   return step
 end
 
@@ -119,21 +143,12 @@ function Generator:add(step)
   self.run:perform(step)
 end
 
---- Repeats the calls with which a method has come furthest, and then favours it. Rare successes are chosen more often.
-function Generator:resume()
-  local random, prefixes = self.random, self.model.prefixes
-  local methods = sorted_keys(prefixes)
-  if not methods[1] then return end
-  local prefix, other = prefixes[random:pick(methods)], prefixes[random:pick(methods)]
-  if other.count < prefix.count then prefix = other end
-  for _, step in ipairs(prefix) do self:add(step) end
-  self.names = self.run.rules.users
-  self.has.waits = random:one_in(4)
-  local last = prefix[#prefix]
-  for _, action in ipairs(self.model.survey.actions) do
-    local is_favoured = action.writes and action.type == last.type and action.method == last.method
-    for _ = 1, is_favoured and prefix.count > 1 and #self.actions or 1 do table.insert(self.actions, action) end
-  end
+--- Repeats the steps that have brought an actor into a phase, and then favours that actor.
+---@param way phub.simulation.way
+function Generator:resume(way)
+  for i = 1, way.length do self:add(way.script.steps[i]) end
+  self.focus[way.type] = way.name
+  self.has.guidance = true
 end
 
 return Generator

@@ -27,7 +27,7 @@ local sorted_keys = require "phub.internal.sorted_keys"
 ---@field reported table<string, true>  by severity and cause
 ---@field has_error? true
 
-local LENGTHS = { 10, 50, 50 }
+local LENGTHS = { 10, 50, 200 }
 local CLUSTER_EVERY = 8
 local GROWTH_STEPS, GROWTH_BYTES, GROWTH_FACTOR = 1200, 2000, 1.7
 local SHOWN_REFUSALS = 5
@@ -74,13 +74,16 @@ end
 local function make_run(search, seed)
   local model, random, script = search.model, Random.new(seed), new_script(search, seed)
   if seed % CLUSTER_EVERY == 0 then script.nodes = 3 end
+  local returns = model.runs >= Model.FIRST_RUNS and not random:one_in(3)
+  local way = returns and model.phases:draw_way(random)
+  if way then script.seed = way.script.seed end
   local run = Run.with(script, function(run)
     local generator = Generator.varied(model, run, random)
-    if model.runs >= Model.FIRST_RUNS and random:one_in(2) then generator:resume() end
+    if way then generator:resume(way) end
     for _ = 1, random:pick(LENGTHS) do generator:add() end
     run:finish()
   end)
-  model:learn(run, random)
+  model:learn(run)
   judge(search, run)
 end
 
@@ -115,7 +118,7 @@ local function find_growth(search)
       sizes[half] = sizes_of(run.actors)
     end
   end)
-  search.model:learn(run, random)
+  search.model:learn(run)
   judge(search, run)
   for _, field in ipairs(sorted_keys(sizes[2] or {})) do
     local size = sizes[2][field]

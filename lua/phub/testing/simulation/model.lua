@@ -1,6 +1,6 @@
 -- What the runs so far have shown about the application.
 local arguments = require "phub.testing.simulation.arguments"
-local core = require "phub.core"
+local Phases = require "phub.testing.simulation.phases"
 
 ---@class phub.simulation.model
 ---@field survey phub.simulation.survey
@@ -9,7 +9,9 @@ local core = require "phub.core"
 ---@field functions table<string, true>  the places of those that have run
 ---@field admits_users table<string, true>  the methods, as TYPE.METHOD, that users have reached in the first runs
 ---@field accepted table<string, { has_user: boolean?, [integer]: any }>  arguments, by TYPE.METHOD.PARAMETER
----@field prefixes table<string, { count: integer, [integer]: phub.simulation.step }>  by TYPE.METHOD
+---@field is_word table<string, true>  the source's literals
+---@field is_fixed table<any, true>  those, and the edge values: no random ids
+---@field phases phub.simulation.phases
 ---@field has_requests? boolean
 ---@field has_success? boolean  of a call that writes, or of any call if none does
 ---@field has_rested? boolean
@@ -19,13 +21,14 @@ Model.__index = Model
 
 Model.FIRST_RUNS = 10 -- these only explore
 
-local MAX_PREFIX = 100
-
 ---@param survey phub.simulation.survey
 ---@return phub.simulation.model
 function Model.new(survey)
+  local is_word = {}
+  for _, word in ipairs(survey.words) do is_word[word] = true end
+  local is_fixed = setmetatable({}, { __index = function(_, key) return is_word[key] or arguments.IS_EDGE[key] end })
   return setmetatable({ survey = survey, runs = 0, outcomes = {}, functions = {}, admits_users = {}, accepted = {},
-    prefixes = {} }, Model)
+    is_word = is_word, is_fixed = is_fixed, phases = Phases.new(is_word) }, Model)
 end
 
 local function contains(list, value)
@@ -46,25 +49,14 @@ local function note_arguments(self, step, users)
   end)
 end
 
---- For each method, keeps the successful calls of the run in which it has succeeded most often on one actor.
-local function note_calls(self, run, random)
-  local drawn, prefix, counts = {}, {}, {}
+local function note_calls(self, run)
+  local drawn = {}
   for _, step in ipairs(run.script.steps) do drawn[step.id or 0] = step end
   for _, answer in ipairs(run.record.answered) do
-    local step = core.copy(drawn[answer.step.id])
-    local method = step.type .. "." .. step.method
+    local step = drawn[answer.step.id]
     local is_admitted = step.user and answer.status ~= 403
-    if is_admitted and self.runs <= Model.FIRST_RUNS then self.admits_users[method] = true end
-    if answer.status == 200 and #prefix < MAX_PREFIX then
-      note_arguments(self, step, run.rules.users)
-      step.overlap = nil
-      table.insert(prefix, step)
-      local target = method .. ":" .. answer.step.name
-      local count, best = (counts[target] or 0) + 1, self.prefixes[method]
-      counts[target] = count
-      local is_better = not best or count > best.count or count == best.count and random:one_in(3)
-      if is_better then self.prefixes[method] = { count = count, table.unpack(prefix) } end
-    end
+    if is_admitted and self.runs <= Model.FIRST_RUNS then self.admits_users[step.type .. "." .. step.method] = true end
+    if answer.status == 200 then note_arguments(self, step, run.rules.users) end
   end
 end
 
@@ -80,8 +72,7 @@ local function has_success(self, run)
 end
 
 ---@param run phub.simulation.run  finished
----@param random phub.testing.random
-function Model:learn(run, random)
+function Model:learn(run)
   self.runs = self.runs + 1
   self.has_requests = self.has_requests or run.services.requests[1] ~= nil
   self.has_rested = self.has_rested or run.actors ~= nil or not run.rules.at_rest
@@ -92,7 +83,7 @@ function Model:learn(run, random)
     self.outcomes[method] = self.outcomes[method] or {}
     for outcome in pairs(outcomes) do self.outcomes[method][outcome] = true end
   end
-  note_calls(self, run, random)
+  note_calls(self, run)
 end
 
 --- Methods for users rely on actor.caller(), so a backend calls only what `allow` seems to deny to all users.

@@ -22,17 +22,21 @@ local scripts = require "phub.testing.simulation.scripts"
 ---@field values { value: any, reply_of: integer, path: string, name: string }[]  the same in order
 ---@field first_reply table<any, table>  the first of those with each value
 ---@field statuses table<integer, integer>  by the step's id
+---@field verdicts table<integer, string>  "ok", "forbidden" or the body of a refusal, by the step's id
+---@field states table<string, table>  the latest small state, by actor id
 ---@field results table<integer, any>  of the successful requests, by the step's id
 ---@field lost phub.simulation.lost_reference[]
 local Record = {}
 Record.__index = Record
 
 local UNKNOWN = "unknown"
+local VERDICTS = { [200] = "ok", [403] = "forbidden" }
 
 ---@return phub.simulation.record
 function Record.new()
   return setmetatable({ write_count = 0, outcomes = {}, touched = {}, names = {}, admitted = {}, calls = {},
-    answered = {}, replies = {}, values = {}, first_reply = {}, statuses = {}, results = {}, lost = {} }, Record)
+    answered = {}, replies = {}, values = {}, first_reply = {}, statuses = {}, verdicts = {}, states = {},
+    results = {}, lost = {} }, Record)
 end
 
 local function entry(map, key)
@@ -62,6 +66,7 @@ function Record:add_reply(step, status, text)
   local result = nil
   if text then result = json.decode(text) end
   self.statuses[step.id] = status
+  self.verdicts[step.id] = VERDICTS[status] or text or ""
   if is_call then
     table.insert(self.answered, { step = step, status = status })
     local outcomes = entry(self.outcomes, step.type .. "." .. step.method)
@@ -103,7 +108,7 @@ local function look_up(self, reference, container, key)
   return UNKNOWN
 end
 
---- A copy in which references to replies are replaced. Scripts need those, since random ids change as they shrink.
+--- A copy in which references are replaced. Scripts need those, since random ids change as they shrink.
 ---@param value any
 ---@param container? table  that has the value
 ---@param key? any
@@ -111,6 +116,10 @@ end
 function Record:resolve(value, container, key)
   if type(value) ~= "table" then return value end
   if value.reply_of and value.path then return look_up(self, value, container, key) end
+  if value.actor_of and value.number then
+    local names = self.names[value.actor_of] or { UNKNOWN }
+    return names[math.min(value.number, #names)] -- the last one stands in, so that earlier ones can be shrunk away
+  end
   local copy = {}
   for _, name in ipairs(scripts.keys_of(value)) do copy[name] = self:resolve(value[name], value, name) end
   return copy

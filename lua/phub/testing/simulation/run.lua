@@ -64,6 +64,11 @@ end
 
 function EVENTS.ran(self, ...) self.record:add_method(...) end
 
+function EVENTS.saved(self, id, packed)
+  local _, state = core.state_value(packed)
+  self.record.states[id] = state
+end
+
 function EVENTS.failed(_, text) error((text:gsub(": testing.cluster.*", ", so the application cannot start")), 0) end
 
 function EVENTS.done(self, id, result)

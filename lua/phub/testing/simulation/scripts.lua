@@ -15,7 +15,7 @@ local scripts = {}
 ---@field [1] "call"|"private"|"view"|"list"|"watch"|"wait"|"crash"|"service"|"allow"|"rest"
 ---@field id? integer  of a request
 ---@field type? string
----@field name? any  like each argument, it may be { reply_of = ID, path = PATH }
+---@field name? any  like each argument, it may be { reply_of = ID, path = PATH } or { actor_of = TYPE, number = N }
 ---@field method? string  or the list, or the watched reader
 ---@field args? table<string, any>
 ---@field user? string  nil for a backend

@@ -3,6 +3,7 @@ local sorted_keys = require "phub.internal.sorted_keys"
 
 ---@class phub.simulation.source
 ---@field words string[]
+---@field passages { head: string, words: string[] }[]  each comparison and each constant table, with its words
 ---@field numbers integer[]
 ---@field functions { place: string, line: string }[]
 
@@ -47,24 +48,37 @@ local function strip(text, words)
   return table.concat(parts) .. text:sub(position)
 end
 
+--- Adds the strings of a text, and its keys that are words, under the names that its head mentions.
+local function add_passage(passages, head, text, words)
+  local own = {}
+  for key in strip(text, own):gmatch "[{,]%s*([%a_][%w_]*)%s*=[^=]" do own[key] = words[key] end
+  if next(own) then table.insert(passages, { head = strip(head, {}):lower(), words = sorted_keys(own) }) end
+end
+
 ---@param texts table<string, string>  by file
 ---@return phub.simulation.source
 return function(texts)
   local words, numbers, functions = { ["ann@example.com"] = true }, { [1] = true }, {}
+  local passages = {}
   for _, file in ipairs(sorted_keys(texts)) do
     local code = strip(texts[file], words)
     for constant in code:gmatch "%f[^\n\0]%a+[%w_ .<>=]*(%b{})" do
       for key in constant:gmatch "([%a_][%w_]*)%s*=[^=]" do words[key] = true end
+    end
+    for head, constant in texts[file]:gmatch "%f[^\n\0](%a+[%w_ .<>=]*)(%b{})" do
+      local without_inner_tables = "{" .. constant:sub(2):gsub("=%s*%b{}", "= 0")
+      add_passage(passages, head, without_inner_tables, words)
     end
     for digits in code:gmatch "%f[%w_][1-9]%d*%f[^%w_]" do numbers[math.tointeger(tonumber(digits)) or 1] = true end
     local next_line, number = texts[file]:gmatch "[^\n]*", 0
     for stripped in code:gmatch "[^\n]*" do
       local line = next_line()
       number = number + 1
+      if stripped:find "[=~]=" then add_passage(passages, line, line, words) end
       if stripped:find "%f[%w_]function%f[^%w_]" then
         table.insert(functions, { place = file .. ":" .. number, line = line:match "^%s*(.-function[^)\r]*%)?)" })
       end
     end
   end
-  return { words = sorted_keys(words), numbers = sorted_keys(numbers), functions = functions }
+  return { words = sorted_keys(words), numbers = sorted_keys(numbers), functions = functions, passages = passages }
 end

@@ -12,6 +12,7 @@ local states = require "phub.actor.state.states"
 
 local detectors = {}
 
+local MAX_STATE_BYTES = 4096 -- of a state that guides the search
 local LIBRARIES = "/lua/5%.%d/" -- in the paths at which Debian and LuaRocks install modules
 
 --- The function that each client's process has requested, for errors that name no line.
@@ -71,6 +72,8 @@ local function on_end(call, rules)
     report("dropped", describe(call, "it has refused a cast: " .. refusal))
   end
   local has_saved = call.kind ~= "task" and call.kind ~= "read" and not call.exit_reason
+  local saved = has_saved and core.once_saved_state(core.self())
+  if saved and #saved <= MAX_STATE_BYTES then detectors.emit("saved", call.type .. ":" .. name, saved) end
   if has_saved and rules.always[call.type] then check_state(call, name, rules.always[call.type]) end
 end
 
