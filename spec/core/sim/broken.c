@@ -79,7 +79,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_FOUNDED] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_OWN_END] = HISTORIES(SIM_LEAVES, 50),
     [PH_BREAK_OBEYS] = HISTORIES(SIM_LEAVES, 50),
-    [PH_BREAK_FIRST_SIGNAL] = TEST(ENDING, an_instance_obeys_although_it_leaves_a_second_signal_unread),
+    [PH_BREAK_FIRST_SIGNAL] =
+        TEST(ENDING, an_instance_obeys_although_it_leaves_a_second_signal_unread),
     [PH_BREAK_RETIRED] = TEST(WIRE, a_retired_incarnation_is_another_requester),
     [PH_BREAK_TERMINATES] = HISTORIES(SIM_LEAVES, 50),
     [PH_BREAK_HANDED_OVER] = HISTORIES(SIM_STATES | SIM_LEAVES, 50),
