@@ -124,7 +124,7 @@ static int some(outages *o, bool (*fits)(const outages *o, int i)) { /* -1: ther
   return -1;
 }
 
-/* A stop ends only the starts that its side of a partition knows (doc/guarantees.md). */
+/* A stop ends only the starts that its side knows (doc/hubs/hub_guarantees.md). */
 static void follow_starts(client *c) {
   const hs_node *n = &c->o->w->n[c->op.node];
   if (c->starts) {
