@@ -20,8 +20,9 @@ end
 ---@param declarer? function
 function unserved.note(declarer)
   local script = type(arg) == "table" and arg[0]
-  local is_in_script = declarer and type(script) == "string" and debug.getinfo(declarer, "S").source == "@" .. script
-  local is_interpreted = type(arg) == "table" and arg[-1] ~= nil -- `phub run` leaves that out
+  if type(script) ~= "string" then return end
+  local is_in_script = declarer and debug.getinfo(declarer, "S").source == "@" .. script
+  local is_interpreted = arg[-1] ~= nil -- `phub run` leaves that out
   if not is_in_script or not is_interpreted or place or is_forgotten then return end
   place = program.place()
   debug.getregistry()[unserved] = setmetatable({}, { __gc = function() -- when the Lua state closes

@@ -212,7 +212,8 @@ end
 ---@param err? phub.error  of a step that precedes all loads, or of the first load
 ---@return phub.error?  `incomplete`: some nodes may have changed
 local function classify(err)
-  local is_refusal = not err or err.code == "storage_in_use" or err.code == "malformed"
+  if not err then return nil end
+  local is_refusal = err.code == "storage_in_use" or err.code == "malformed"
   if is_refusal then return err end
   return core.error("incomplete", err.message)
 end

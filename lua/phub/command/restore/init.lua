@@ -243,7 +243,7 @@ local function run(given)
   local source <close>, problem = read_source(given, request, target)
   if not source then
     out.complain(assert(problem))
-    local has_sigint = problem:find "interrupted!$" -- which the interpreter raises
+    local has_sigint = assert(problem):find "interrupted!$" -- which the interpreter raises
     if target and not has_sigint then target:cancel() end
     return command.NO
   end
