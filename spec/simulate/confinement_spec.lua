@@ -106,6 +106,12 @@ describe("the rules file", function()
     assert.same({ "kept", "late_settings.lua" }, folders.names(folder))
   end)
 
+  it("may use luassert", function()
+    local rules = 'local assert = require "luassert" return { at_rest = function(world) assert.is_table(world) end }'
+    local code, out, errors = support.simulate(support.save(box "self.n = 1", rules), "--runs 1")
+    assert.equal(0, code, out .. errors)
+  end)
+
   it("fails with the line of an effect that it needs", function()
     assert.matches("rules.lua:2: os.remove is not simulated", support.replay(box "", '\nos.remove "missing" return {}'))
   end)

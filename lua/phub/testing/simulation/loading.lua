@@ -21,7 +21,7 @@ local EFFECTS = {
   ["phub.node"] = { "start" },
   ["socket.core"] = { "tcp", "tcp4", "tcp6", "udp", "udp4", "udp6", "connect" },
 }
-local IS_HARMLESS = { ["luv.hrtime"] = true }
+local IS_HARMLESS = { ["luv.hrtime"] = true, ["term.core.isatty"] = true } -- luassert calls the second as it loads
 
 local is_loading = false
 
