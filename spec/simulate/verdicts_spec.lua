@@ -81,4 +81,16 @@ describe("a printed test", function()
     assert.matches("box.take cannot be called", replay_with("nil", REPLY))
     assert.matches("id 1 has no '.codes.1'", replay_with(SIGNATURE, "{ ids = { 'abcdef' } }"))
   end)
+
+  it("fails if its user is denied and has left the rules", function()
+    local function replay_as(users)
+      local app = box("error 'mistake'", "allow = function(user) return user.staff == true end")
+      local script = support.script(app, ("return { users = { %s } }"):format(users))
+      script.params = { ["box.go"] = "" }
+      return select(2, pcall(testing.replay, script)) or "passes"
+    end
+    assert.matches("mistake", replay_as "{ sub = 'ann', staff = true }")
+    assert.matches("step 1 .* because ann is not among the `users`", replay_as "{ sub = 'sam', staff = true }")
+    assert.equal("passes", replay_as "'ann'")
+  end)
 end)

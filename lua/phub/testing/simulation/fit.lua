@@ -5,7 +5,7 @@ local sorted_keys = require "phub.internal.sorted_keys"
 
 local fit = {}
 
-local BAD_REQUEST = 400
+local BAD_REQUEST, FORBIDDEN = 400, 403
 local ADVICE = ": adapt the step and `params`, or run phub simulate again"
 
 local function add_names(names, shape, prefix)
@@ -45,6 +45,11 @@ function fit.check(run)
     if former and former ~= present and run.record.statuses[step.id] == BAD_REQUEST then
       local text = "step %d no longer fits, because the parameters of %s are now '%s'%s"
       return text:format(number, method, present, ADVICE)
+    end
+    local lacks_claims = step.user and not run.rules.claims[step.user]
+    if lacks_claims and run.record.statuses[step.id] == FORBIDDEN then
+      local text = "step %d no longer fits, because %s is not among the `users` of the rules%s"
+      return text:format(number, step.user, ADVICE)
     end
   end
   for _, reference in ipairs(run.record.lost) do
