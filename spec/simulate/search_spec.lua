@@ -23,6 +23,16 @@ describe("the search of phub simulate", function()
       end]]
   end)
 
+  it("takes nothing from a state that JSON cannot hold", function()
+    local code, out, errors = support.simulate(support.save [[
+      local Race = actor("race", {
+        state = { best = math.huge, key = "\255", lap = { ms = 0 / 0 } },
+        public = { finish = "best: number, key: string, lap: { ms: number }" },
+      })
+      function Race:finish() self.is_over = true end]], "--runs 4")
+    assert.equal(0, code, out .. errors)
+  end)
+
   it("takes the words that the source relates to a parameter", function()
     local noise = {}
     for i = 1, 300 do noise[i] = ("%q"):format("word" .. i) end

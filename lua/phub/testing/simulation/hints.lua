@@ -1,4 +1,5 @@
 -- Finds values that are likely to fit a parameter: in earlier replies, in the actor's state, and in the source.
+local json = require "phub.json"
 local scripts = require "phub.testing.simulation.scripts"
 
 local hints = {}
@@ -71,8 +72,11 @@ function hints.from_source(generator, field)
   return words[1] and generator.random:pick(words)
 end
 
+-- A state may also hold what no client can send, such as math.huge or binary data.
 local function fits(value, shape)
-  if shape.kind ~= "record" then return is_of_kind(value, shape.kind == "name" and "string" or shape.kind) end
+  if shape.kind ~= "record" then
+    return is_of_kind(value, shape.kind == "name" and "string" or shape.kind) and json.encode(value) ~= nil
+  end
   if type(value) ~= "table" then return false end
   local has_field = false
   for _, field in ipairs(shape.fields) do
