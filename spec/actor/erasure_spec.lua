@@ -5,7 +5,7 @@ local os_process = require "spec.support.os_process"
 local phub = require "phub"
 local testing = require "phub.testing"
 
-local MEGABYTES = 5
+local MEGABYTES = 4 -- a child with more than 4 MiB keeps its caches
 local SETTLE_MS = 15000
 local CACHE_EXPIRY_MS = 150000
 

@@ -27,7 +27,8 @@ describe("a node with another cookie", function()
     for _, node in ipairs { one, two } do
       assert.same({}, node:sees())
       assert.same({}, node:eval [[ return phub.nodes "h" ]])
-      assert.equal(1, node:logged("cookie"), node.process.errors)
+      local reminders = node:logged "no child starts until it accepts" -- of a node that joins, with the reason
+      assert.equal(1, node:logged "cookie" - reminders, node.process.errors)
       for _, secret in ipairs(SECRETS) do
         assert.is_nil(node.process.out:find(secret, 1, true))
         assert.is_nil(node.process.errors:find(secret, 1, true))

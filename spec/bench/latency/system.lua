@@ -118,7 +118,10 @@ end
 function System:saturate(method, ms)
   local cluster = self.cluster
   local target = cluster[1]:run(function()
-    local function node_of(name) return require "phub".get_pid("actors", "account:" .. name).node end
+    local function node_of(name)
+      require "phub.actor" "account"(name):get() -- wakes it
+      return require "phub".get_pid("actors", "account:" .. name).node
+    end
     for name = 3, 21 do
       if node_of(name) ~= node_of(2) then return name end
     end
