@@ -2,6 +2,8 @@
 -- Timers of servers that move with the state.
 local cluster = require "spec.support.simulated"
 local eventually = require "spec.support.eventually"
+local phub = require "phub"
+local testing = require "phub.testing"
 
 local HOUR = 3600000
 
@@ -53,6 +55,43 @@ describe("timers of a server", function()
       assert.same({ done = 1, unread = 1, altered = 1, new = 1 }, fired)
       local left = ask(new, "later")
       assert.is_true(left > 0 and left <= HOUR, left)
+    end)
+
+    it("fire once if they become due while a server that traps exits hands over its state: " .. strategy, function()
+      local nodes <close> = testing.cluster { nodes = 2, delays = { network = 15 }, setup = function()
+        local bill = {}
+        function bill.start() return phub.gen_server.start_link(bill) end
+        function bill.init()
+          phub.process.trap_exit(true)
+          return { charges = 0 }
+        end
+        function bill.handle_cast()
+          phub.gen_server.timer("charge", 500)
+          phub.process.sleep(1000) -- the request for the state arrives before the timer
+        end
+        function bill.handle_info(state)
+          state.charges = state.charges + 1
+          phub.process.send({ "bank", state.bank }, "charge")
+        end
+        function bill.handle_call(state, bank)
+          state.bank = bank
+          return state.charges
+        end
+        package.loaded.bill = bill
+        local migration = phub.strategy.migration[strategy] { handover = true }
+        assert(phub.start_link { hub_id = "h", migration_strategy = migration })
+      end }
+      local counted, charged = nodes[1]:run(function(names)
+        phub.process.register "bank"
+        assert(phub.call("h", { id = "a", start = { "bill", "start" } }, names[1]))
+        assert(phub.cast("h", "a", "begin"))
+        phub.process.sleep(100)
+        assert(phub.migrate_child("h", "a", phub.get_pid("h", "a").node == names[1] and names[2] or names[1]))
+        local received = 0
+        while phub.process.receive(2000) do received = received + 1 end
+        return phub.call("h", "a", names[1]), received
+      end, { nodes[1].name, nodes[2].name })
+      assert.same({ 1, 1 }, { counted, charged })
     end)
   end
 

@@ -754,7 +754,22 @@ void ph__child_signal(ph_hub *h, ph_child *c) {
     (void)!kill_process(h, c);
 }
 
+/* A server's timers go with its state, so the due ones fire in the next instance. */
+static void drop_due_timers(ph_hub *h, ph_proc *p) {
+  ph_msg *prev = NULL;
+  for (ph_msg *m; (m = prev ? prev->next : p->mailbox.head);) {
+    if (m->cls == PH_C_TIMER) {
+      p->taken++;
+      ph_msg_free(h->sys, ph_recv_at(p, prev));
+    } else {
+      prev = m;
+    }
+  }
+}
+
 void ph__child_ends(ph_hub *h, ph_child *c) {
+  bool has_handed_over = c->proc->held && c->stage == PH_INSTANCE_NONE && !c->proc->saves;
+  if (has_handed_over) drop_due_timers(h, c->proc);
   /* Its state has gone: what it answers would be lost. Or it begins anew once there is a quorum. */
   if (c->proc->held || ph__partitioned(&h->self)) ph__mail_back(h, c, ph__partitioned(&h->self));
   ph_hold(c->proc, false);
