@@ -4,6 +4,7 @@ local callable = require "phub.internal.callable"
 local closing = require "phub.internal.closing"
 local core = require "phub.core"
 require "phub.internal.error"
+local program = require "phub.internal.program"
 
 ---@class phub.future.object
 ---@field state? "resolved"|"rejected"
@@ -35,8 +36,12 @@ function Future:__tostring()
   return ("phub.future: %s"):format(self.state or "waiting")
 end
 
+---@param mistake? nil  in JavaScript, a function that completes the promise
 ---@return phub.future.object
-function future.new()
+function future.new(mistake)
+  if type(mistake) == "function" then
+    program.advise(program.place(), "future.new never calls a function: complete the future with :resolve or :reject")
+  end
   return core.future_new()
 end
 
@@ -198,9 +203,21 @@ function future.await(f, err)
   return nil, core.error("invalid_argument", "a future expected, got " .. type(f))
 end
 
+-- True for a single future, or for futures by name. Both count as an empty list.
+local function hides_futures(list)
+  if getmetatable(list) == Future then return true end
+  for key, value in core.unordered_next, list do
+    if type(key) == "string" and getmetatable(value) == Future then return true end
+  end
+  return false
+end
+
 local function check_list(list, name)
   if type(list) ~= "table" then
     error(("bad argument #1 to '%s' (list of futures expected, got %s)"):format(name, type(list)), 3)
+  end
+  if #list == 0 and hides_futures(list) then
+    program.advise(program.place(), "future.%s takes a list, as in { a, b }, so it has waited for nothing", name)
   end
   for i = 1, #list do
     if getmetatable(list[i]) ~= Future then

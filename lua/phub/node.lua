@@ -270,9 +270,7 @@ end
 ---@param fn fun()
 ---@return true
 function node.before_stop(fn)
-  if not callable.is(fn) then
-    error(("bad argument #1 to 'before_stop' (function expected, got %s)"):format(type(fn)), 2)
-  end
+  if not callable.is(fn) then schema.argerror(1, "before_stop", "function", fn) end
   before_stop.add(fn)
   return true
 end

@@ -183,6 +183,7 @@ describe("a dot and a colon are told apart", function()
     ["process:sleep(1)"] = "with a dot",
     ['phub.topic:subscribe "t"'] = "with a dot",
     ['phub.node:connect "a@b"'] = "with a dot",
+    ["phub.node:before_stop(print)"] = "with a dot",
     ['assert(phub.start_link { hub_id = "o", migration_strategy = phub.strategy.migration:hot_swap {} })'] = "a dot",
     ["assert(phub.supervisor:start_link {})"] = "with a dot",
   } do
@@ -203,6 +204,10 @@ describe("a message names", function()
   raises("the process", "no such process: stack", 'assert(gen_server.call("stack", 1)) --!')
   raises("what a supervisor takes", "children = ", 'assert(phub.supervisor.start_link { { id = "a" } }) --!')
   raises("awaitable", "awaitable = true", 'local result = "start_initiated" result:await() --!')
+  warns("the mailbox that a start function lacks", "no mailbox of its own", 'start(id, "child", "start")', [[
+    local process = require "phub.process"
+    return { start = function() process.receive() end } --!]])
+  raises("the way to receive in a coroutine", "process.wrap", "coroutine.wrap(process.receive)() --!")
   warns("the hook that was meant", "did you mean process_startups", "local _ = phub.hook.process_startup --!")
 
   it("a module that returns nothing, and a process that is a child already", function()
@@ -236,6 +241,11 @@ describe("what is legal, but hardly meant, gets a warning", function()
 
   warns("another timeout in seconds", "shutdown_timeout is in milliseconds", [[
     phub.stop(hub) phub.node.start { name = "a@127.0.0.1", shutdown_timeout = 10 } --!]])
+
+  warns("a function for future.new", "never calls", "phub.future.new(function(resolve) resolve(1) end) --!")
+  warns("futures by name", "future.all takes a list", "phub.future.all { price = phub.future.new() } --!")
+  warns("a future in place of a list", "future.all takes a list", "phub.future.all(phub.future.new()) --!")
+  is_quiet("but not an empty list of futures", "phub.future.all {} phub.future.all(table.pack())")
 
   it("nil as the function of phub.run", function()
     local _, lines, place = run 'require "phub".process.spawn(os.exit, 0)\nrequire "phub".run(mian) --!'

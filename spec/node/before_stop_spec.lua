@@ -154,7 +154,7 @@ describe("node.before_stop", function()
       end)
     ]]
     assert.same({ "saved", 143 }, { out, code })
-    assert.matches("before_stop have not ended within 2000 ms", errors)
+    assert.matches("before_stop have not ended within 2000 ms: the one at [^\n]+:%d+ is killed", errors)
   end)
 
   for how, code in pairs {

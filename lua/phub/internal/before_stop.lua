@@ -1,10 +1,11 @@
 -- The functions of `node.before_stop`. They run one at a time, each in a process of its own, the newest first.
 local core = require "phub.core"
+local program = require "phub.internal.program"
 
 local before_stop = {}
 
 local POLL_MS = 2
-local LATE = "the functions of node.before_stop have not ended within %g ms: one is killed, and %d will not run"
+local LATE = "the functions of node.before_stop have not ended within %g ms: %s is killed, and %d will not run"
 
 local functions = {} ---@type function[]  that have not begun
 local runner ---@type phub.pid?  several stops may wait for it
@@ -53,8 +54,10 @@ end
 local function call_all(timeout)
   local deadline = core.now() + timeout
   while functions[1] do
-    if not call(table.remove(functions), math.max(deadline - core.now(), 0)) then
-      core.log("warn", LATE:format(timeout, #functions))
+    local fn = table.remove(functions)
+    if not call(fn, math.max(deadline - core.now(), 0)) then
+      local which = program.has_function(fn) and "the one at " .. program.place_of(fn) or "one"
+      core.log("warn", LATE:format(timeout, which, #functions))
       functions = {}
     end
   end

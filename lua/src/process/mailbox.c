@@ -391,12 +391,25 @@ static int mail_came(lua_State *L, int status, lua_KContext k) {
   return listen(L, t->ctx, t->err != 0);
 }
 
+static void refuse_coroutine(lua_State *L) {
+  lph_raise(L, PH_ECANNOTWAIT,
+            "cannot receive in a coroutine that waits apart from its caller: resume it with "
+            "process.wrap or phub.coroutine");
+}
+
+/* Start functions and callbacks run in the name of a process whose messages are not theirs. */
+static void check_has_mailbox(lua_State *L, const lph_task *t) {
+  if (t->proc && !lph_is_extra(t)) return;
+  lph_raise(L, PH_ECANNOTWAIT,
+            "cannot receive here: this code has no mailbox of its own, so spawn a process");
+}
+
 /* The next wait of L, in a thread that a loop resumes; raises in other coroutines. */
 static lph_task *begin_listening(lua_State *L, lph_ctx *ctx) {
   lph_task *t = lph_wait_begin(L, ctx);
   if (!ctx->loops || !lph_ask_loops(L, t)) {
     lph_wait_drop(t);
-    lph_cannot_wait(L);
+    refuse_coroutine(L);
   }
   return t;
 }
@@ -428,7 +441,8 @@ static int listen(lua_State *L, lph_ctx *ctx, bool last) {
 /* stack: match or nil, timeout */
 static int receive_in_thread(lua_State *L, lph_ctx *ctx, uint64_t ms) {
   const lph_task *t = ctx->cur;
-  if (!t->proc || !t->proc->p || lph_is_extra(t)) lph_cannot_wait(L);
+  check_has_mailbox(L, t);
+  if (!t->proc->p) lph_cannot_wait(L);
   lph_wait_drop(begin_listening(L, ctx));
   lua_settop(L, 1);
   lua_pushinteger(L, (lua_Integer)lph_due(ctx, ms));
@@ -450,7 +464,7 @@ static int process_receive(lua_State *L) {
   lua_settop(L, 2);
   lph_task *t = ctx->cur;
   if (t->L != lph_waits_as(L, ctx)) return receive_in_thread(L, ctx, ms);
-  if (!t->proc || lph_is_extra(t)) lph_cannot_wait(L);
+  check_has_mailbox(L, t);
   if (ms == 0) lph_main_turn(ctx, L);
   t = lph_wait_begin(L, ctx);
   t->scan = NULL;
