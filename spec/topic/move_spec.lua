@@ -149,3 +149,36 @@ describe("a subscriber that moves", function()
     assert.is_true(missed > 0)
   end)
 end)
+
+describe("a subscriber that traps exits", function()
+  for _, strategy in ipairs { "hot_swap", "cold_swap" } do
+    it("handles an unread message in only one instance: " .. strategy, function()
+      local cluster <close> = testing.cluster { nodes = 2, delays = { network = 15 }, setup = function()
+        local clerk = { handle_call = function() end }
+        function clerk.start() return phub.gen_server.start_link(clerk) end
+        function clerk.init()
+          phub.process.trap_exit(true)
+          return { phub.topic.subscribe "orders" }
+        end
+        function clerk.handle_cast() phub.process.sleep(1000) end -- the request for the state arrives first
+        function clerk.handle_info(_, message) phub.process.send(message[3], "shipped") end
+        package.loaded.clerk = clerk
+        local migration = phub.strategy.migration[strategy] { handover = true }
+        assert(phub.start_link { hub_id = "h", migration_strategy = migration })
+      end }
+      assert.equal(1, cluster[1]:run(function(names)
+        local me = phub.process.self()
+        phub.call("h", { id = "a", start = { "clerk", "start" } }, "start")
+        assert(phub.cast("h", "a", "work"))
+        phub.process.spawn(function()
+          phub.process.sleep(500)
+          phub.topic.publish("orders", me)
+        end)
+        assert(phub.migrate_child("h", "a", phub.get_pid("h", "a").node == names[1] and names[2] or names[1]))
+        local shipped = 0
+        while phub.process.receive(2000) do shipped = shipped + 1 end
+        return shipped
+      end, { cluster[1].name, cluster[2].name }))
+    end)
+  end
+end)

@@ -754,11 +754,11 @@ void ph__child_signal(ph_hub *h, ph_child *c) {
     (void)!kill_process(h, c);
 }
 
-/* A server's timers go with its state, so the due ones fire in the next instance. */
-static void drop_due_timers(ph_hub *h, ph_proc *p) {
+/* A server's due timers and published messages go with its state, to the next instance. */
+static void drop_moved_messages(ph_hub *h, ph_proc *p) {
   ph_msg *prev = NULL;
   for (ph_msg *m; (m = prev ? prev->next : p->mailbox.head);) {
-    if (m->cls == PH_C_TIMER) {
+    if (m->cls == PH_C_TIMER || m->form == PH_F_SHARED) {
       p->taken++;
       ph_msg_free(h->sys, ph_recv_at(p, prev));
     } else {
@@ -769,7 +769,7 @@ static void drop_due_timers(ph_hub *h, ph_proc *p) {
 
 void ph__child_ends(ph_hub *h, ph_child *c) {
   bool has_handed_over = c->proc->held && c->stage == PH_INSTANCE_NONE && !c->proc->saves;
-  if (has_handed_over) drop_due_timers(h, c->proc);
+  if (has_handed_over && c->proc->handover == PH_HANDS_CALLS) drop_moved_messages(h, c->proc);
   /* Its state has gone: what it answers would be lost. Or it begins anew once there is a quorum. */
   if (c->proc->held || ph__partitioned(&h->self)) ph__mail_back(h, c, ph__partitioned(&h->self));
   ph_hold(c->proc, false);
