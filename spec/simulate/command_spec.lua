@@ -90,6 +90,24 @@ describe("phub simulate", function()
     assert.matches("box.go: it never succeeded (forbidden)", out, 1, true)
   end)
 
+  it("does not call as a backend what keeps actor.caller in a variable", function()
+    local app = box("self.by = caller():lower()", 'allow = function(user) return user.role == "manager" end')
+    local code, out = simulate(save("local caller = actor.caller " .. app), "--runs 2")
+    assert.equal(0, code, out)
+  end)
+
+  it("does not read as a backend a view that takes the user", function()
+    local function simulate_view(parameters)
+      local options = 'allow = function(user, _, action) return action == "go" or user.role == "manager" end,\n' ..
+        ("view = function(%s) return user.sub end"):format(parameters)
+      return simulate(save(box("self.n = 1", options)), "--runs 2")
+    end
+    local code, out = simulate_view "self, user"
+    assert.equal(0, code, out)
+    assert.matches("unchecked: unreached: app.lua:2: .*view", out)
+    assert.matches("^error: view: ", (select(2, simulate_view "self")))
+  end)
+
   it("prints no test that would pass", function()
     local rules = "return { at_rest = function(world) _G.FAILURES = (FAILURES or 0) + #world.calls " ..
       "return FAILURES == 0 or FAILURES > #world.calls end }"

@@ -1,4 +1,5 @@
 -- Finds out what can be requested of the application, and whom `allow` admits while no actor exists.
+local actor = require "phub.actor"
 local core = require "phub.core"
 local program = require "phub.internal.program"
 local read_source = require "phub.testing.simulation.source"
@@ -18,7 +19,7 @@ local states = require "phub.actor.state.states"
 ---@field admitted table<string, string[]>  users, by the actor's name
 ---@field has_changing_access? boolean  `allow` depends on a state
 ---@field has_allow? boolean
----@field uses_caller? boolean
+---@field uses_caller? boolean  or, as a view, takes the user
 
 ---@class phub.simulation.survey : phub.simulation.source
 ---@field actions phub.simulation.action[]
@@ -40,6 +41,7 @@ end
 
 --- True if a function has the constant "caller", or uses one that does: a local one, a method, or one of a module.
 local function mentions_caller(fn, methods, seen)
+  if fn == actor.caller then return true end
   if seen[fn] or not program.has_function(fn) then return false end
   seen[fn] = true
   local code, used, tables = string.dump(fn, true), {}, { methods }
@@ -55,6 +57,15 @@ local function mentions_caller(fn, methods, seen)
     if type(other) == "function" and mentions_caller(other, methods, seen) then return true end
   end
   return false
+end
+
+---@param def phub.actor.definition
+---@param kind string
+---@param method? string  nil for the view
+local function uses_caller(def, kind, method)
+  if kind == "list" then return false end
+  if method then return mentions_caller(def.methods[method], def.methods, {}) end
+  return type(def.view) == "function" and debug.getinfo(def.view, "u").nparams > 1
 end
 
 -- An `allow` that raises counts as admitting, so that a run reports it.
@@ -90,7 +101,7 @@ local function add_type(survey, def, rules)
     local action = {
       kind = kind, type = def.name, method = method, params = signature.parse(text or ""), admitted = {},
       needs_actor = plan and plan.needs_actor, writes = plan and not plan.is_reader,
-      uses_caller = plan and mentions_caller(def.methods[method], def.methods, {}),
+      uses_caller = uses_caller(def, kind, method),
     }
     if def.allow and kind ~= "private" and kind ~= "list" then ask_allow(def, action, names, rules) end
     table.insert(survey.actions, action)
