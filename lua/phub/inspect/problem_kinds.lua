@@ -59,14 +59,19 @@ local RESTORE_ALL = "Restore the same file into a new directory on each node, an
 local RESTORE_WAITS = {
   refused = {
     text = "runs no children: its directory was restored from a backup, and other nodes have different data",
-    advice = "To join those nodes, restart this one with an empty directory. To return to the backup, stop all " ..
-      "nodes. " .. RESTORE_ALL,
+    advice = "If those nodes are from the same file and lack their quorum, start their missing members first. " ..
+      "To join those nodes, restart this one with an empty directory. To return to the backup, stop all nodes. " ..
+      RESTORE_ALL,
   },
-  founders = { text = "was restored from a backup, and waits for more nodes with that backup" },
+  founders = {
+    text = "was restored from a backup, and waits for more nodes with that backup",
+    advice = "Start the other nodes. Give those that have not been restored yet a new directory from the same file.",
+  },
   pairs = { text = "is still distributing the restored states", advice = "Wait before you stop a node." },
   excluded = {
     text = "has an empty directory, and joins when the restored nodes have two copies of each state",
-    advice = "Wait. If the restored nodes wait for more nodes, restore the same file here too.",
+    advice = "Follow what `phub status` at a restored node advises. If that waits for more nodes, restart this one " ..
+      "with a new directory from the same file. Otherwise wait.",
   },
   late = { text = "has missed the founding, and joins when the restored nodes have two copies of each state",
     advice = "Wait." },
