@@ -8,6 +8,7 @@ local backup_session = {}
 
 local ANSWER_MS, CLOSE_MS, PROGRESS_MS = 620000, 2000, 1000
 local KEEP_ALIVE_MS = 10000
+local LARGE_BYTES = 1 << 20
 
 ---@class phub.backup.remote
 ---@field link phub.command.link
@@ -120,7 +121,9 @@ function Remote:collect(send)
     if is_due and strings[1] then
       local ok, err = send(strings)
       if not ok then return nil, err end
+      local was_large = size > LARGE_BYTES
       strings, size = {}, 0
+      if was_large then collectgarbage() end -- a window is copied several times on its way
     end
     strings[#strings + 1] = bytes
     size = size + #(bytes or "")

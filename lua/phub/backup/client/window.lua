@@ -5,6 +5,7 @@ local window = {}
 local QUEUE_MS = 400
 local LEAST_BYTES, FIRST_BYTES = 16 << 10, 128 << 10
 local MOST_GROWTH = 4 -- A short burst may pass faster than the link's rate.
+local NEAR_MS, NEAR_BYTES = 10, 1 << 20 -- With so short a round trip, a larger window only takes memory.
 
 ---@class phub.backup.window
 ---@field bytes integer  for the next transfer
@@ -22,6 +23,7 @@ function Window:record(bytes, ms)
   local fitting = math.floor(bytes * QUEUE_MS / sending_ms)
   local is_too_short_to_tell = bytes < self.bytes and sending_ms <= QUEUE_MS
   if is_too_short_to_tell then fitting = math.max(fitting, self.bytes) end
+  if self.round_trip_ms < NEAR_MS then fitting = math.min(fitting, NEAR_BYTES) end
   self.bytes = math.min(math.max(fitting, LEAST_BYTES), self.most_bytes)
 end
 
