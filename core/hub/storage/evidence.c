@@ -89,8 +89,16 @@ static bool may_lack_imports(const ph_hub *h) {
   return false;
 }
 
+/* A marked storage may have the starts of a backup without their states. */
+static int check_stopped_nodes(const ph_hub *h, ph_export *to) {
+  if (!ph__load_flags(h)) return check_members(h, to);
+  snprintf(to->why, sizeof to->why,
+           "a restore is unfinished; start the nodes, and follow the advice of `phub status`");
+  return PH_ECONFLICT;
+}
+
 int ph__evidence_check_hub(const ph_hub *h, ph_export *to) {
-  if (!h->cfg.store->is_snapshot) return check_members(h, to);
+  if (!h->cfg.store->is_snapshot) return check_stopped_nodes(h, to);
   int err = ph__roster_size(h) ? check_voters(h, to) : check_members(h, to);
   if (err || !may_lack_imports(h)) return err;
   return check_importers(h, to);

@@ -112,14 +112,18 @@ static bool may_remove_mark(const ph_hub *h) {
 
 /* ---- Waiting */
 
-/* A member without a mark may have missed the restore. It waits too, unless it has states. */
+/* A member without a mark may have missed the restore, so it waits too. The last status of an
+ * absent peer may be outdated, and counts only on a node without states. A present peer always
+ * counts: its vote could complete a claim, and a cluster may have been used before it was emptied.
+ */
 bool ph__load_blocks(const ph_hub *h) {
   if (PH_BROKEN(RESTORE_MARK)) return false;
   if (step_of(h) != PH_LOAD_NONE) return true;
-  if (h->durable.cluster.used || h->durable.registers.imports) return false;
+  bool has_states = h->durable.cluster.used || h->durable.registers.imports;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
     bool is_other_peer = p != h->durable.peers.self && !ph__is_dead(p);
-    if (is_other_peer && has_flags(h, p, IS_MARKED)) return true;
+    bool counts = p->member || !has_states;
+    if (is_other_peer && counts && has_flags(h, p, IS_MARKED)) return true;
   }
   return false;
 }

@@ -708,6 +708,58 @@ static void a_lone_mark_stops_no_cluster_that_has_served(void **state) {
   sc_free(s);
 }
 
+/* The cluster has had a child, and node 2 is down during the restore. Node 1 loads nothing. */
+static void a_member_that_has_missed_the_marks_waits_in_a_used_cluster(void **state) {
+  (void)state;
+  sc *s = marked(SC_TWO_OF_THREE, "");
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 1);
+  (void)sc_call(s, 0, SC_FINISH, SC_PATIENCE_MS);
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_crash(s, "2");
+  sc_await_view(s, "01");
+  uint64_t ids[2];
+  for (int i = 0; i < 2; i++) ids[i] = ph_hub_pause_status(s->w->n[i].hub).id;
+  for (int i = 0; i < 2; i++) {
+    assert_int_equal(ph_hub_begin_load(s->w->n[i].hub, ids, 2), 0);
+    flush(s, i);
+  }
+  hs_ms(s->w, 100);
+  load(s, "0");
+  hs_ms(s->w, 100);
+  sc_crash(s, "0");
+  start_as_three(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(wait_of(s, 2), PH_RESTORE_AWAITS_OTHERS);
+  assert_int_equal(sc_call(s, 2, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
+  load(s, "1");
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+  sc_free(s);
+}
+
+/* The nodes 1 and 2 have the starts from node 0, but no state. */
+static void an_import_refuses_a_marked_storage(void **state) {
+  (void)state;
+  sc *s = marked(SC_TWO_OF_THREE, "012");
+  load(s, "0");
+  hs_ms(s->w, 1000);
+  sc_crash(s, "0");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_forget(s, 1, "0");
+  hs_ms(s->w, 1000);
+  sc_crash(s, "12");
+  ph_store *first = hs_disk_open(&s->w->n[1].disk, true);
+  first->next = hs_disk_open(&s->w->n[2].disk, true);
+  hs *command = hs_new(1);
+  ph_hub *h = open_offline(command, first);
+  file.export = (ph_export){.write = append_entries};
+  assert_int_equal(ph_hub_export(h, &file.export), PH_ECONFLICT);
+  assert_non_null(strstr(file.export.why, "restore is unfinished"));
+  ph_hub_free(h);
+  hs_free(command);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_export_keeps_no_rows_of_sleepers),
@@ -738,6 +790,8 @@ int main(void) {
       cmocka_unit_test(a_loader_learns_of_the_end_from_a_member),
       cmocka_unit_test(a_majority_that_has_loaded_goes_on_without_a_lost_directory),
       cmocka_unit_test(a_lone_mark_stops_no_cluster_that_has_served),
+      cmocka_unit_test(a_member_that_has_missed_the_marks_waits_in_a_used_cluster),
+      cmocka_unit_test(an_import_refuses_a_marked_storage),
   };
   ph_env env;
   ph_env_real(&env);
