@@ -139,6 +139,22 @@ describe("an interrupted restore", function()
         assert.is_true(seen.stage and seen.mark and seen.load and seen.finish)
       end)
     end
+
+    it("is reported by an empty node that replaces a lost one", function()
+      local site <close> = restores.site(3, SEED)
+      site:start_all()
+      site:await_ready()
+      site.cluster[1]:run(function()
+        function core.restore_hub() return nil, core.error("no_memory", "out of memory") end
+      end)
+      assert.equal(1, (site:command(2, "restore", file)))
+      site:crash(1)
+      site:wipe(1)
+      assert.is_nil(site:start(1))
+      site.cluster:sleep(3000)
+      local _, text = site:command(1, "status")
+      assert.matches("Stop all nodes, empty their directories, and restore again", text, 1, true)
+    end)
   end)
 
   describe("into directories", function()

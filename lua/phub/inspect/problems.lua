@@ -130,16 +130,20 @@ local function merge(merged, problem)
 end
 
 -- The problems of all hubs, except on nodes that run one of this node's hubs in another cluster.
+-- An empty node that waits for a restore shows the state of that restore, which may never finish.
 ---@param reports table<string, phub.problems.report>
 ---@return phub.problem[]
 local function of_hubs(reports)
   local merged, list, foreign = {}, {}, {}
+  local awaits_restore = {}
   for _, stats in ipairs(metrics.of_hubs()) do
+    awaits_restore[stats.hub.hub_id] = core.restore_wait(stats.hub) == "excluded"
     for _, name in ipairs(stats.foreign_nodes) do foreign[name .. "\0" .. stats.hub.hub_id] = true end
   end
   for name, report in pairs(reports) do
     for _, problem in ipairs(report.problems) do
-      if not foreign[name .. "\0" .. problem.hub] then merge(merged, problem) end
+      local is_awaited = problem.kind == "restore" and awaits_restore[problem.hub]
+      if is_awaited or not foreign[name .. "\0" .. problem.hub] then merge(merged, problem) end
     end
   end
   for _, problem in pairs(merged) do
