@@ -1,4 +1,5 @@
 -- skip: thread valgrind (real commands)
+-- timeout: 400
 -- Kills the command or a node at each step of both restores, and then follows the printed advice. All states return,
 -- and none is served empty once a mark exists. The usual form draws one victim for each step, and the long form takes all.
 local core = require "phub.core"

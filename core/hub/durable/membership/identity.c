@@ -132,7 +132,10 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
   if (is_new && h->durable.peers.slots >= LISTED_MOST) return 0;
   ph_peer *p = ph__peer_get(h, id, name, n);
   if (!p) return PH_ENOMEM;
-  if (is_new) ph__peer_introduced(h, p, flags & LISTED_IMPORTS);
+  bool learns_name =
+      ph__is_placeholder(id, p->name, strlen(p->name)) && !ph__is_placeholder(id, name, n);
+  if (learns_name && ph__peer_rename(h, p, name, n)) return PH_ENOMEM;
+  if (is_new || learns_name) ph__peer_introduced(h, p, flags & LISTED_IMPORTS);
   ph__peer_learn_zone(h, p, ph__zone_in(flags));
   if (flags & LISTED_DEAD && !PH_BROKEN(FORGET))
     ph__peer_bury(h, p, flags & LISTED_FORGOTTEN ? PH_PEER_FORGOTTEN : PH_PEER_DEAD);

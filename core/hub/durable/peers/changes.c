@@ -58,12 +58,32 @@ void ph__peer_swept(ph_peer *p, bool is_named, uint64_t now) {
   if (is_named) p->named_at = now;
 }
 
+enum { PLACEHOLDER_SIZE = 32 };
+
+static size_t write_placeholder(char name[PLACEHOLDER_SIZE], uint64_t id) {
+  return (size_t)snprintf(name, PLACEHOLDER_SIZE, "unknown@%016llx", (unsigned long long)id);
+}
+
+bool ph__is_placeholder(uint64_t id, const char *name, size_t n) {
+  char placeholder[PLACEHOLDER_SIZE];
+  return write_placeholder(placeholder, id) == n && memcmp(name, placeholder, n) == 0;
+}
+
+int ph__peer_rename(ph_hub *h, ph_peer *p, const char *name, size_t n) {
+  char *copy = ph_strndup(h->env, name, n);
+  if (!copy) return PH_ENOMEM;
+  ph_free(h->env, p->name);
+  p->name = copy;
+  ph__cluster_unstored(h);
+  return 0;
+}
+
 ph_peer *ph__peer_ensure(ph_hub *h, uint64_t id) {
   ph_peer *p = ph__peer(h, id);
   if (p || PH_BROKEN(UNNAMED)) return p;
-  char name[32];
-  int n = snprintf(name, sizeof name, "unknown@%016llx", (unsigned long long)id);
-  p = ph__peer_get(h, id, name, (size_t)n);
+  char name[PLACEHOLDER_SIZE];
+  size_t n = write_placeholder(name, id);
+  p = ph__peer_get(h, id, name, n);
   if (!p) ph__oom(h);
   return p;
 }

@@ -16,6 +16,9 @@ void ph__peer_swept(ph_peer *p, bool is_named, uint64_t now);
 /* The peer with an id that the roster or a claim names. If no node has told its name, it gets a
  * placeholder, by which the operator can forget it. NULL: no memory. */
 ph_peer *ph__peer_ensure(ph_hub *h, uint64_t id);
+bool ph__is_placeholder(uint64_t id, const char *name, size_t n);
+int ph__peer_rename(ph_hub *h, ph_peer *p, const char *name,
+                    size_t n) PH_MUST_CHECK; /* PH_ENOMEM */
 /* All records have been read, so the absent peers count as lost. */
 void ph__peers_loaded(ph_hub *h);
 

@@ -140,6 +140,17 @@ static void a_pair_whose_names_are_unknown_can_be_forgotten_without_a_roster(voi
   forget_unnamed_pair(SC_NO_QUORUM, SC_ALWAYS);
 }
 
+static void a_placeholder_takes_the_name_that_a_member_sends_later(void **state) {
+  (void)state;
+  sc *s = with_unmet_pair(SC_ANY_SIDE, SC_ALWAYS, false);
+  sc_crash(s, "01");
+  sc_restart(s, "2");
+  assert_int_equal(sc_read(s, 3, SC_SILENCE_MS), SC_NO_ANSWER);
+  PH_EACH(const ph_peer, p, &s->w->n[3].hub->durable.peers.all, all)
+    assert_null(strstr(p->name, "unknown@"));
+  sc_free(s);
+}
+
 /* The old owner has the best copy that is left, but its write precedes the lost one. */
 static void an_owner_is_fenced_by_a_later_pair_that_is_lost(void **state) {
   (void)state;
@@ -243,6 +254,7 @@ int main(void) {
       cmocka_unit_test(a_pair_that_was_never_met_dies_when_its_names_return),
       cmocka_unit_test(voters_whose_names_are_unknown_can_be_forgotten),
       cmocka_unit_test(a_pair_whose_names_are_unknown_can_be_forgotten_without_a_roster),
+      cmocka_unit_test(a_placeholder_takes_the_name_that_a_member_sends_later),
       cmocka_unit_test(an_owner_is_fenced_by_a_later_pair_that_is_lost),
       cmocka_unit_test(lazy_disks_are_awaited_together_and_their_loss_is_reported),
       cmocka_unit_test(a_lazy_node_that_has_not_crashed_is_enough),
