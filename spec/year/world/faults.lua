@@ -4,8 +4,10 @@
 ---@field subject string|integer  a node's number, or a name such as "network". Each has one fault at a time
 ---@field nodes? integer[]  that cannot serve
 ---@field sides? table<integer, integer>  by node. Different sides have no link, and a node without one reaches both
+---@field flapping? integer  a node whose links to all others come and go
 ---@field rows? table<string, true>  the children whose rows fail
 ---@field latency? integer  the most ms that a message takes
+---@field queue_ms? integer  what a message may wait for on a narrow link
 ---@field sync_ms? integer  what a sync takes
 ---@field is_total? boolean  the database is unusable, so no call has to succeed
 ---@field is_outage? boolean  no call can succeed
@@ -105,18 +107,35 @@ function Faults:has(property)
 end
 
 --- Extends a time limit by the ms that so many messages in a row take with slow links and syncs.
-function Faults:allow(ms, messages) return ms + messages * ((self:has "latency" or 0) + (self:has "sync_ms" or 0)) end
+function Faults:allow(ms, messages)
+  return ms + messages * ((self:has "latency" or 0) + (self:has "queue_ms" or 0) + (self:has "sync_ms" or 0))
+end
 
 -- The nodes on the smaller side of a partition, unless a node relays between the sides.
-local function cut_off(self)
+local function smaller_side(self, flapping)
   local sides, members = self:has "sides", { {}, {} }
   for node = 1, sides and self.site.settings.nodes or 0 do
-    if not self.active[node] then
+    if not self.active[node] and node ~= flapping then
       if not sides[node] then return {} end
       table.insert(members[sides[node]], node)
     end
   end
   return members[#members[1] <= #members[2] and 1 or 2]
+end
+
+local function has_working_peer(self, node)
+  for other = 1, self.site.settings.nodes do
+    if other ~= node and not self.active[other] then return true end
+  end
+  return false
+end
+
+-- A flapping node is a side by itself.
+local function cut_off(self)
+  local flapping = self:has "flapping"
+  local nodes = smaller_side(self, flapping)
+  if flapping and not self.active[flapping] and has_working_peer(self, flapping) then table.insert(nodes, flapping) end
+  return nodes
 end
 
 ---@return table<integer, true>  the nodes that cannot serve

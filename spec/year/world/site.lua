@@ -24,6 +24,7 @@ local POLL_MS, STOP_MS = 50, 120000
 ---@field cluster table  a phub.testing.cluster
 ---@field threads year.threads
 ---@field hosts year.host[]  the nodes, and after them the processes of commands
+---@field cuts table<string, integer>  by pair of nodes, how many faults keep their link down
 ---@field replies (table|false)[]
 ---@field passes table<integer, { node: integer, id: string }[]>  by event that a fault is aimed at
 ---@field sql_routes table<string, phub.testing.sql>  by the first parameter of a statement
@@ -37,6 +38,7 @@ Site.__index = Site
 ---@return year.site
 function Site.new(settings, root, service)
   local self = setmetatable({ settings = settings, root = root, hosts = {}, replies = {}, sql_routes = {} }, Site)
+  self.cuts = {}
   self.passes = {}
   for _, number in ipairs(settings.aimed_at) do self.passes[number] = {} end
   function self.answer(request)
@@ -75,6 +77,14 @@ function Site:set_delays(latency, sync_ms)
   self.cluster:set_delays { sync = sync_ms or settings.sync_ms, database = settings.database_ms }
   latency = latency or settings.network_ms
   self.cluster:slow(latency / 4, latency)
+end
+
+--- Begins or ends one cut of a link. The link works once all its cuts have ended.
+---@param is_on boolean
+function Site:cut_link(a, b, is_on)
+  local pair = math.min(a, b) .. " " .. math.max(a, b)
+  self.cuts[pair] = (self.cuts[pair] or 0) + (is_on and 1 or -1)
+  self.cluster.world:link(a, b, self.cuts[pair] == 0)
 end
 
 --- Lets time pass until the deadline, or until a node makes a request.
