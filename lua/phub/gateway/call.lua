@@ -28,6 +28,10 @@ local call = {
 ---@field has_tables? boolean  among the arguments
 ---@field is_json? true  the result is its JSON text already
 
+--- By a reader's plan. Asking for JSON makes the message larger, which pays only for tables.
+---@type table<table, true>
+local returns_tables = setmetatable({}, { __mode = "k" })
+
 local MAX_KEY = 128
 local KEY_SECONDS = 24 * 3600
 local BAD_KEY = failure.bad_request(("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY))
@@ -174,8 +178,10 @@ function call.run(caller, wanted)
   end
 
   if not plan.is_reader then return send(wanted.timeout, lease, wanted, message) end
-  message.takes_json = true
-  return admission.run_read(lease, wanted.timeout, send, lease, wanted, message)
+  if returns_tables[plan] then message.takes_json = true end
+  local result, failed = admission.run_read(lease, wanted.timeout, send, lease, wanted, message)
+  if type(result) == "table" then returns_tables[plan] = true end
+  return result, failed
 end
 
 return call

@@ -6,8 +6,8 @@ local monitors = require "phub.peer.monitors"
 local ask = {}
 
 local LATE = " has not answered in time; if a call of Lua blocks it, its log says which"
--- Askers wait for futures, because a hook's handler, a start function or a coroutine cannot receive messages.
-local waiting = {} -- by number: { number =, node =, parts =, received =, last_part =, is_down =, news = a future }
+-- An asker is parked, because a hook's handler, a start function or a coroutine cannot receive messages.
+local waiting = {} -- by number: { the asker's ref, number =, node =, parts =, received =, last_part =, is_down = }
 local last = 0
 local watches = false
 
@@ -76,7 +76,7 @@ core.on_ask(function(peer, number, more, value)
     entry.received = entry.received + 1
     entry.parts[entry.received] = value
     if not more then entry.last_part = entry.last_part or entry.received end
-    entry.news:resolve()
+    core.wake(entry[1])
   end
 end)
 
@@ -89,7 +89,7 @@ local function on_node(event, name)
   for _, entry in pairs(waiting) do
     if entry.node == name then
       entry.is_down = true
-      entry.news:resolve()
+      core.wake(entry[1])
     end
   end
 end
@@ -97,8 +97,8 @@ end
 local function wait_for(entry, timeout, each)
   for i = 1, math.huge do
     if i > entry.received and not entry.is_down then
-      if entry.news.state then entry.news = future.new() end
-      entry.news:await(timeout)
+      entry[1] = nil
+      core.park(entry, timeout)
     end
     if i > entry.received then
       if entry.is_down then return nil, core.error("noconnection", entry.node .. " has gone") end
@@ -125,7 +125,7 @@ function ask.node(name, question, timeout, each)
   last = last + 1
   local number = last
   local entry <close> =
-    setmetatable({ number = number, node = name, parts = {}, received = 0, news = future.new() }, Entry)
+    setmetatable({ nil, number = number, node = name, parts = {}, received = 0 }, Entry)
   waiting[number] = entry
   local ok, err = core.ask(name, number, question)
   if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
