@@ -239,13 +239,6 @@ bool ph_row_is_requested(const ph_hub *h, const ph_row *r) {
   return !r->live->proposed && strcmp(requester->name, REQUESTER) != 0;
 }
 
-bool ph_hub_is_empty(const ph_hub *h) {
-  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
-    for (const ph_copy *c = reg->copies; c; c = c->next)
-      if (ph__has_state(c) && !ph__is_ended(h, c->num)) return false;
-  return h->registry.live_count == 0 && ph__durable_format_1_rows(&h->durable) == 0;
-}
-
 static int restore(loader x, ph_key entries, uint64_t *starts) {
   ph_hub *h = x.h;
   uint64_t identity = x.identity;

@@ -186,6 +186,13 @@ void ph__load_look(ph_hub *h) {
 
 /* ---- The coordinator's steps */
 
+bool ph_hub_is_empty(const ph_hub *h) {
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    for (const ph_copy *c = reg->copies; c; c = c->next)
+      if (ph__has_state(c) && !ph__is_ended(h, c->num)) return false;
+  return h->registry.live_count == 0 && ph__durable_format_1_rows(&h->durable) == 0;
+}
+
 int ph_hub_begin_load(ph_hub *h, const uint64_t *loaders, size_t count) {
   if (step_of(h) != PH_LOAD_NONE || !h->durable.roster.number) return PH_EBUSY;
   if (!ph_hub_is_empty(h)) return PH_ESTORAGEUSED;
