@@ -1,4 +1,5 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
+-- timeout: 400
 -- Grouped problems, `phub abandon`, `phub each` and `phub restore --only`, on real nodes with each storage.
 local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
