@@ -114,7 +114,7 @@ for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0" } do
   end)
 end
 
-for release, before_orders in pairs { ["0.6.0"] = "2025-11-25T12:00:11Z", ["0.7.0"] = "2025-11-25T12:00:15Z" } do
+for release, before_orders in pairs { ["0.6.0"] = "2025-11-25T12:00:11Z", ["0.7.0"] = "2025-11-25T12:00:04.4Z" } do
   describe("an archive of " .. release, function()
     local ARCHIVE = SAMPLES:format(release) .. "archive"
 
