@@ -34,7 +34,7 @@ def place_of(path):
         return path.relative_to(DOC)
     place = "project" / path.relative_to(PROJECT)
     if path.is_dir():
-        return place / "files.md"
+        return place / "files.md"  # a generated list of the folder's files
     if path.suffix in (".md", *IMAGES):
         return place
     return place.with_name(place.name + ".md")
