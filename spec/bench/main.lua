@@ -16,7 +16,7 @@ local SECTIONS = {
   "gateway", "events", "live",
   "find", "websockets",
   "actor", "steady", "keys", "served", "everyday", "rows", "tasks", "failover",
-  "observing", "tracing", "aged", "millions", "sizes", "latency", "casts",
+  "observing", "tracing", "aged", "caches", "archive", "millions", "sizes", "latency", "casts",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 

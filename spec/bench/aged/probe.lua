@@ -68,6 +68,8 @@ end
 
 function Probe:close() self.timer:close() end
 
+Probe.__close = Probe.close
+
 ---@param cluster bench.aged_cluster
 ---@param name string
 ---@param pause_ms integer  between two calls

@@ -1,5 +1,7 @@
 -- The CPU time of everyday requests, such as a page of rows or a state of some kilobytes, beside PostgreSQL. The systems
 -- take turns with the same operations, and each reply is checked.
+--
+-- EVERYDAY lists some of the workloads. With EVERYDAY_STORAGE=postgres, phub uses that instead of directories.
 local measure = require "spec.bench.measure"
 local systems = require "spec.bench.everyday.systems"
 local workloads = require "spec.bench.everyday.workloads"
@@ -17,11 +19,23 @@ local function run_round(system, workload, count, round)
   return system:perform(count, function() return workload.next(system.memory) end)
 end
 
+local function chosen_workloads()
+  local names = os.getenv "EVERYDAY"
+  if not names then return workloads.ALL end
+  local by_name, chosen = {}, {}
+  for _, workload in ipairs(workloads.ALL) do by_name[workload.name] = workload end
+  for name in names:gmatch "%S+" do table.insert(chosen, (assert(by_name[name], "EVERYDAY: no workload " .. name))) end
+  return chosen
+end
+
 return function(b)
-  local phub <close> = systems.phub()
+  local chosen = chosen_workloads()
+  local storage = os.getenv "EVERYDAY_STORAGE" or "directories"
+  assert(storage == "directories" or storage == "postgres", "EVERYDAY_STORAGE: directories or postgres expected")
+  local phub <close> = systems.phub(storage)
   local postgres <close> = systems.postgres()
   local is_loaded = {}
-  for _, workload in ipairs(workloads.ALL) do
+  for _, workload in ipairs(chosen) do
     if not is_loaded[workload.data] then
       load_data(phub, workload.data)
       load_data(postgres, workload.data)

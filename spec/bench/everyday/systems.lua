@@ -1,5 +1,5 @@
--- The two compared systems, each with its callers: three nodes of `phub serve` with directories, and PostgreSQL with a
--- synchronous standby and prepared statements.
+-- The two compared systems, each with its callers: three nodes of `phub serve` with either storage, and PostgreSQL with
+-- prepared statements. Each database has a synchronous standby.
 local gateway = require "spec.support.gateway"
 local json = require "phub.json"
 local judge_http = require "spec.bench.judge_http"
@@ -64,19 +64,45 @@ local function connect(self, nodes, protocol, text_of)
   return self
 end
 
-local function new_system(pids, stop)
-  return setmetatable({ pending = {}, memory = {}, pids = pids, stop = stop }, System)
-end
-
 local REQUEST = "%s %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: %s\r\nContent-Length: %d\r\n\r\n%s"
 
 local function body_of(response) return response:sub(select(2, response:find("\r\n\r\n", 1, true)) + 1) end
 
+-- Returns the primary and its standby.
+local function start_database()
+  local primary = servers.postgres { logins = "host replication all samenet trust",
+    settings = { fsync = "on", autovacuum = "off" } }
+  local standby = primary:standby()
+  primary:sql "alter system set synchronous_standby_names = '*'; select pg_reload_conf();"
+  return { primary, standby }
+end
+
+-- A system that consists of these nodes and database servers.
+local function new_system(nodes, database)
+  local self = setmetatable({ pending = {}, memory = {} }, System)
+  function self.pids()
+    local pids = {}
+    for i, node in ipairs(nodes) do pids[i] = node.process.pid end
+    for _, server in ipairs(database) do
+      for _, pid in ipairs(server:pids()) do table.insert(pids, pid) end
+    end
+    return pids
+  end
+  function self.stop()
+    for _, node in ipairs(nodes) do node.process:kill() end
+    for _, server in ipairs(database) do server:stop() end
+    if #nodes > 0 then gateway.finish() end
+  end
+  return self
+end
+
+---@param storage "directories"|"postgres"
 ---@return bench.everyday.system
-function systems.phub()
-  local nodes = gateway.cluster(APP, { "--timeout", "60000", "--heartbeat-timeout", "20000" })
-  local pids, users = {}, {}
-  for i, node in ipairs(nodes) do pids[i] = node.process.pid end
+function systems.phub(storage)
+  local database = storage == "postgres" and start_database() or {}
+  local url = database[1] and database[1].url
+  local nodes = gateway.cluster(APP, { "--timeout", "60000", "--heartbeat-timeout", "20000" }, url)
+  local users = {}
   for caller = 1, CALLERS do users[caller] = gateway.as("user" .. caller).Authorization end
   local function encode(_, operation, caller)
     local authorization = operation.is_user and users[caller] or "Bearer " .. gateway.SECRET
@@ -84,23 +110,15 @@ function systems.phub()
     return REQUEST:format(operation.body and "POST" or "GET", operation.path, authorization, #body, body)
   end
   local protocol = { greetings = {}, encode = encode, judge = judge_http }
-  return connect(new_system(function() return pids end, gateway.finish), nodes, protocol, body_of)
+  return connect(new_system(nodes, database), nodes, protocol, body_of)
 end
 
 ---@return bench.everyday.system
 function systems.postgres()
-  local primary = servers.postgres { logins = "host replication all samenet trust",
-    settings = { fsync = "on", autovacuum = "off" } }
-  local standby = primary:standby()
-  primary:sql(workloads.SCHEMA .. "alter system set synchronous_standby_names = '*'; select pg_reload_conf();")
-  local function pids()
-    local all, others = primary:pids(), standby:pids()
-    return table.move(others, 1, #others, #all + 1, all)
-  end
-  local self = new_system(pids, function()
-    primary:stop()
-    standby:stop()
-  end)
+  local database = start_database()
+  local primary = database[1]
+  primary:sql(workloads.SCHEMA)
+  local self = new_system({}, database)
   function self.analyze() primary:sql "vacuum analyze records, posts, messages" end
   local function encode(_, operation) return plain.execute(operation.statement, table.unpack(operation.parameters)) end
   return connect(self, { primary }, plain.protocol_of(workloads.STATEMENTS, encode), plain.value_of)

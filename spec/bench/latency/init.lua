@@ -5,6 +5,7 @@ local REQUESTS = {
   { "account", "add" }, { "account", "call" }, { "order", "create" }, { "order", "place" }, { "order", "all" },
 }
 local COUNTS = { "saves", "records", "commits", "stored_bytes", "frames", "sent_bytes", "operations" }
+local ASLEEP_MS = 3700000 -- an account sleeps after an hour
 
 local function row(b, what, value, unit)
   b:row { key = "latency " .. what, what = what, nodes = 3, value = value, unit = unit }
@@ -31,6 +32,10 @@ local function measure_one_caller(b, storage)
     row(b, ("%s: 20 calls, %s"):format(storage, method), ms / 1000, "s")
     print_costs(b, "", costs)
   end
+  system.cluster:sleep(ASLEEP_MS)
+  local ms, costs = system:latency { "account", "add" }
+  row(b, storage .. ": account.add of a sleeper", ms / 1000, "s")
+  print_costs(b, "", costs)
 end
 
 local function measure_hot_actor(b, storage)

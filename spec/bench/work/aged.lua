@@ -1,5 +1,7 @@
--- The actors of spec/bench/aged, and a route that fills and checks them in batches.
+-- The actors of spec/bench/aged and of the sections that use its cluster, and a route that fills and checks them in
+-- batches.
 local actor = require "phub.actor"
+local core = require "phub.core"
 local gateway = require "phub.gateway"
 local phub = require "phub"
 
@@ -23,6 +25,8 @@ function Counter:sell(reply)
   if self.is_closed then return nil, "a key is lost" end
   return reply
 end
+
+function Counter.report(_, bytes) return ("x"):rep(bytes) end
 
 -- From now on, only repetitions of `sell` succeed.
 function Counter:close() self.is_closed = true end
@@ -72,9 +76,17 @@ function Room.check()
   end
 end
 
-local function sell(counter, number, reply)
+local Note = actor("note", { sleep_after = 1000 })
+
+function Note:write(text) self.text = text end
+
+local function with_key(number)
   local key = ("%036x"):format(number * 0x9e3779b97f4a7c15) -- as long and as unordered as a UUID
-  assert(assert(Counter(counter, { key = key, timeout = TIMEOUT_MS }):sell(reply)) == reply, "a key has another reply")
+  return { key = key, timeout = TIMEOUT_MS }
+end
+
+local function sell(counter, number, reply)
+  assert(assert(Counter(counter, with_key(number)):sell(reply)) == reply, "a key has another reply")
 end
 
 -- Different for each number, so that a database cannot compress a segment.
@@ -106,6 +118,17 @@ function jobs.fill_sleepers(number) assert(User(number, PATIENT):register(number
 function jobs.renew(number) assert(User(number, PATIENT):renew()) end
 
 function jobs.fill_rooms(number) assert(Room(number, PATIENT):fill()) end
+
+function jobs.fill_notes(number) assert(Note(number, PATIENT):write(long_reply(number))) end
+
+function jobs.edit_notes(number) assert(Note(number, with_key(number)):write(long_reply(-number))) end
+
+function jobs.fill_large_reports(number) assert(Counter("shop", with_key(number)):report(8 * REPLY_BYTES)) end
+
+function jobs.fill_small_reports(number) assert(Counter("shop", with_key(-number)):report(REPLY_BYTES)) end
+
+-- Affects only the node that gets the request.
+function jobs.disable_caches() core.set_cache_threshold(math.maxinteger) end
 
 for _, kind in ipairs { "keys", "replies", "till_keys" } do
   jobs["check_" .. kind] = function(number)
