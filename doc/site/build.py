@@ -108,11 +108,27 @@ def anchor_of(heading, separator):
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", separator)
 
 
-def limit_search(site):
-    """Users should not find the pages for contributors, or source files."""
+def search_entry(section, page_title):
+    """A result names its page, since many pages have a section such as "Errors".
+
+    The text repeats the heading, because the search gives a heading no more weight than any word of a text.
+    """
+    heading = section["title"]
+    title = heading if heading == page_title else f"{heading} – {page_title}"
+    return {"location": section["location"], "title": title, "text": f"{section['text']} {heading}"}
+
+
+def refine_search(site):
+    """Users find sections, and neither the pages for contributors nor source files."""
     path = site / "search/search_index.json"
     index = json.loads(path.read_text())
-    index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(NOT_SEARCHED)]
+    titles = {entry["location"]: entry["title"] for entry in index["docs"]}
+    sections = []
+    for entry in index["docs"]:
+        page, _, anchor = entry["location"].partition("#")
+        if anchor and not page.startswith(NOT_SEARCHED):
+            sections.append(search_entry(entry, titles[page]))
+    index["docs"] = sections
     path.write_text(json.dumps(index))
 
 
@@ -122,7 +138,7 @@ def main(source, site):
     config["mdx_configs"]["toc"]["slugify"] = anchor_of
     config["theme"].static_templates.discard("404.html")  # its links need to know where the site is served
     build(config)
-    limit_search(site)
+    refine_search(site)
     problems = broken_links(site)
     if problems:
         sys.exit("\n".join(problems))
