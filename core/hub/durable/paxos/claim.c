@@ -82,13 +82,14 @@ static uint64_t choose_source(const ph_hub *h, const ph_writer *w) {
 }
 
 /* A voter that has announced a size is asked again once the source has answered, or has failed to.
- */
+ * The claim needs its second's answer in any case, so another copy would not end that wait. */
 static void look_at_source(ph_hub *h, const ph_writer *w) {
   ph_candidacy *a = w->attempt;
   if (!a->source || !a->announced) return;
   ph_peer *source = ph__peer(h, a->source);
   bool is_late = a->ask_at && ph_now(h->env) >= a->ask_at;
-  bool is_silent = is_late && !ph__is_grant_arriving(h, source, ph__register_id(w->reg));
+  bool is_silent = is_late && a->source != w->epoch.second &&
+                   !ph__is_grant_arriving(h, source, ph__register_id(w->reg));
   if (can_be_source(h, source) && !is_silent && !ph__has_answered(a, source)) return;
   a->source = 0;
   a->ask_at = 0;
@@ -108,15 +109,31 @@ static const ph_copy *copy_to_name(const ph_writer *w) {
   return is_retired ? own : best;
 }
 
+/* Links keep their order, so a size that answers a reminder shows that no grant was on its way. */
+void ph__claim_note_size(ph_hub *h, ph_writer *w, ph_peer *from) {
+  ph_candidacy *a = w->attempt;
+  if (ph__answer_of(a, from) != PH_REMINDED) return;
+  if (ph__is_grant_arriving(h, from, ph__register_id(w->reg))) return;
+  ph_buf_at(&a->answers)[from->slot] = PH_SILENT;
+  if (a->source == from->status.id) a->source = 0;
+  a->ask_at = 0;
+}
+
+/* A late grant may be crossing a narrow link. So a reminder asks only for the size of a large copy.
+ * Without the memory to note a request, the next one asks for the copy again. */
 static void ask(ph_hub *h, ph_writer *w, bool all) {
   ph_candidacy *a = w->attempt;
+  bool reminds = a->ask_at != 0;
   const ph_copy *have = copy_to_name(w);
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
     if (p == h->durable.peers.self || !ph__is_ready(h, p) || ph__answer_of(a, p) == PH_VOTED)
       continue;
     if (!all && p->generation <= a->generation) continue;
+    bool is_reminder = ph__awaits_copies(a, p);
+    if (is_reminder && !reminds) continue;
     ph_claim claim = *w->reg->claims;
-    if (wants_only_size(a, p)) claim.flags |= PH_CLAIM_SIZE_FIRST;
+    if (is_reminder || wants_only_size(a, p)) claim.flags |= PH_CLAIM_SIZE_FIRST;
+    if (!wants_only_size(a, p)) (void)note_answer(h, a, p, is_reminder ? PH_REMINDED : PH_ASKED);
     bool introduces = !all || introduces_start(h, w, p->member);
     ph_batch *b = introduces && w->reg->row->live ? ph__out(h, p->member, PH_OUT_CHANGES) : NULL;
     if (b) ph__w_row(h, b, w->reg->row, true);

@@ -82,6 +82,14 @@ static bool is_candidate(const ph_hub *h, const ph_peer *p) {
   return p != h->durable.peers.self && p->voter && ph__is_responsive(p) && ph__is_ready(h, p);
 }
 
+/* A probe queues behind the copies that go to the peer, and its answer behind those that come. */
+static uint64_t bytes_under_way(const ph_hub *h, const ph_peer *p) {
+  uint64_t bytes = p->bytes_sent - p->paxos.lag.confirmed;
+  PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list)
+    if (ph__awaits_copies(a, p)) bytes += a->announced;
+  return bytes;
+}
+
 static void begin_round(ph_hub *h) {
   ph_lags *lags = &h->durable.lags;
   lags->round = lags->tick;
@@ -95,7 +103,7 @@ static void begin_round(ph_hub *h) {
     p->paxos.lag.is_probed = true;
     p->paxos.lag.generation = p->generation;
     p->paxos.lag.before_probe = p->bytes_sent;
-    p->paxos.lag.allowance = (p->bytes_sent - p->paxos.lag.confirmed) / LINK_BYTES;
+    p->paxos.lag.allowance = bytes_under_way(h, p) / LINK_BYTES;
     if (p->paxos.lag.allowance > ALLOWANCE_TICKS) p->paxos.lag.allowance = ALLOWANCE_TICKS;
   }
 }

@@ -63,6 +63,7 @@ int ph__on_size(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   ph_writer *w = reg ? reg->writer : NULL;
   if (!w || !w->attempt || w->epoch.counter != counter) return 0;
   if (size > w->attempt->announced) w->attempt->announced = size;
+  ph__claim_note_size(h, w, from);
   ph__writer_wake(h, w);
   return 0;
 }

@@ -45,7 +45,13 @@ typedef enum ph_remains {
   PH_REMAINS_ONLY  /* the child is ruined, and the claim waits until the child is stopped */
 } ph_remains;
 
-typedef enum ph_answered { PH_SILENT, PH_HEARD, PH_VOTED } ph_answered;
+typedef enum ph_answered {
+  PH_SILENT,
+  PH_ASKED,    /* for its copies, which may be on their way */
+  PH_REMINDED, /* the same, and it has been asked for their size since */
+  PH_HEARD,
+  PH_VOTED
+} ph_answered;
 
 typedef struct ph_candidacy { /* a claim under way */
   ph_list list;
@@ -122,7 +128,11 @@ static inline ph_answered ph__answer_of(const ph_candidacy *a, const ph_peer *p)
   return p->slot < ph_buf_size(&a->answers) ? ph_buf_at(&a->answers)[p->slot] : PH_SILENT;
 }
 static inline bool ph__has_answered(const ph_candidacy *a, const ph_peer *p) {
-  return p && ph__answer_of(a, p) != PH_SILENT;
+  return p && ph__answer_of(a, p) >= PH_HEARD;
+}
+static inline bool ph__awaits_copies(const ph_candidacy *a, const ph_peer *p) {
+  ph_answered answer = ph__answer_of(a, p);
+  return (answer == PH_ASKED || answer == PH_REMINDED) && p->generation <= a->generation;
 }
 static inline bool ph__is_outbid(const ph_writer *w) {
   return w->outbid || !w->reg->claims || ph__epoch_compare(w->reg->claims->epoch, w->epoch) != 0;
@@ -168,6 +178,7 @@ void ph__copies_evict(ph_hub *h, ph_reg *reg); /* those that nothing needs in me
 /* ---- claim.c */
 bool ph__claim_begin(ph_hub *h, ph_writer *w); /* false: it may not claim now */
 void ph__claim_advance(ph_hub *h, ph_writer *w);
+void ph__claim_note_size(ph_hub *h, ph_writer *w, ph_peer *from); /* a PH_R_SIZE has come */
 
 /* ---- choose.c */
 void ph__claim_decide(ph_hub *h, ph_writer *w); /* enough peers have answered */

@@ -207,6 +207,50 @@ static void a_claim_gets_the_copy_of_another_owner_with_the_same_counter(void **
   sc_free(s);
 }
 
+/* ---- Large states */
+
+/* The state takes longer than a claim waits before it asks again, or a probe before its verdict. */
+enum { STATE_BYTES = 1000000, NARROW_NS_PER_BYTE = 1400 };
+
+/* Node 2 has no copy. */
+static sc *with_a_large_state(void) {
+  static uint8_t value[STATE_BYTES] = {0xdb, 0, (STATE_BYTES - 5) >> 16,
+                                       (STATE_BYTES - 5) >> 8 & 255, (STATE_BYTES - 5) & 255};
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_MEMORY);
+  sc_found(s);
+  sc_handle *x = sc_put(s, 0, 1, 1, SC_PATIENCE_MS);
+  ph_write write = {.state = {value, sizeof value}};
+  assert_int_equal(x->handle.backend->write(&x->handle, &write), 0);
+  assert_true(sc_commits(s, x, SC_PATIENCE_MS));
+  sc_close(x);
+  return s;
+}
+
+static void a_state_crosses_a_narrow_link_once_each_way(void **state) {
+  (void)state;
+  sc *s = with_a_large_state();
+  ph_memnet_throttle(s->w->net, NARROW_NS_PER_BYTE);
+  uint64_t before = s->w->sent;
+  assert_true(sc_get(s, 2, 1, SC_PATIENCE_MS) > 0);
+  assert_in_range(s->w->sent - before, 2 * STATE_BYTES, 2 * STATE_BYTES + STATE_BYTES / 2);
+  sc_free(s);
+}
+
+static bool drop_first_state(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+  (void)ctx, (void)peer, (void)p;
+  if (len > STATE_BYTES) n->s->hooks.frame = NULL;
+  return len > STATE_BYTES;
+}
+
+static void a_claim_asks_again_for_a_state_that_never_comes(void **state) {
+  (void)state;
+  sc *s = with_a_large_state();
+  s->w->hooks.frame = drop_first_state;
+  assert_true(sc_get(s, 2, 1, SC_PATIENCE_MS) > 0);
+  assert_null(s->w->hooks.frame);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_reply_waits_for_the_second_node),
@@ -222,6 +266,8 @@ int main(void) {
       cmocka_unit_test(an_owner_that_claims_again_is_fenced_by_a_later_copy),
       cmocka_unit_test(copies_outlive_a_claim_that_never_commits),
       cmocka_unit_test(a_claim_gets_the_copy_of_another_owner_with_the_same_counter),
+      cmocka_unit_test(a_state_crosses_a_narrow_link_once_each_way),
+      cmocka_unit_test(a_claim_asks_again_for_a_state_that_never_comes),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
