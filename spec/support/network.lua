@@ -137,13 +137,24 @@ function Network:heal()
   self.cuts, self.isolated = {}, {}
 end
 
+function Network:set_mtu(bytes)
+  for i, host in ipairs(self.hosts) do
+    run(host, "ip link set eth0 mtu " .. bytes)
+    run(self.bridge, ("ip link set v%d mtu %d"):format(i, bytes))
+  end
+end
+
+--- Each TCP segment of later connections travels as a packet of its own.
+function Network:disable_offload()
+  for _, host in ipairs(self.hosts) do run(host, "ip link set eth0 gso_max_segs 1") end
+end
+
 --- Packets of more than so many bytes vanish on their way to and from the host.
 function Network:lose_large_packets(i, bytes)
+  self:disable_offload()
   for other, host in ipairs(self.hosts) do
     local from = other == i and "iifname eth0" or "ip saddr 10.77.0." .. i
-    run(host, ([[
-      ip link set eth0 gso_max_segs 1
-      nft "add rule inet cut in %s meta length gt %d drop"]]):format(from, bytes))
+    run(host, ('nft "add rule inet cut in %s meta length gt %d drop"'):format(from, bytes))
   end
 end
 
