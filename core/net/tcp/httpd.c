@@ -441,6 +441,7 @@ static int start_listener(ph_httpd *h, ph_loop *l, const char *address) {
   if (rc < 0) return rc;
   if (listen(h->info.listener, INT_MAX) < 0) return PH_EIO; /* the largest backlog of the system */
   if (getsockname(h->info.listener, (struct sockaddr *)&bound, &n) < 0) return PH_EIO;
+  ph__limit_segments(l->tcp, h->info.listener, (struct sockaddr *)&bound);
   return ph__addr_format((struct sockaddr *)&bound, h->info.address, sizeof h->info.address);
 }
 

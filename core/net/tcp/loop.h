@@ -36,7 +36,7 @@ int ph_loop_new(const ph_env *env, ph_loop **out) PH_MUST_CHECK; /* PH_ENOMEM, P
  * descriptor. ph_loop_poll makes one turn and never waits, whatever `until` says. */
 int ph_loop_new_simulated(const ph_env *env, ph_transport *t, ph_loop **out) PH_MUST_CHECK;
 bool ph_loop_simulated(const ph_loop *l);
-/* Limits the TCP segments of the transport's later listener and dials, except on loopback. */
+/* Limits the TCP segments of later dials, node listeners and gateways, except on loopback. */
 void ph_loop_max_segment(ph_loop *l, int bytes);
 /* takes the mutex; a field may be NULL */
 void ph_loop_hooks_set(ph_loop *l, const ph_loop_hooks *h);
