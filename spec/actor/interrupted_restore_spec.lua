@@ -271,6 +271,25 @@ describe("an interrupted restore", function()
       end)
     end
 
+    it("fails `phub ready` until the last founder has joined", function()
+      for _, is_restored in ipairs { true, false } do
+        local site <close> = restores.site(3, SEED)
+        restore_others(site, not is_restored and 3)
+        site.cluster[3]:kill()
+        for i = 1, 2 do assert.is_nil(site:start(i)) end
+        assert.is_true(site:check_booths(1, 30000))
+        site.cluster:sleep(LATE_MS)
+        for i = 1, 2 do
+          local code, text = site:command(i, "ready")
+          assert.equal(1, code, text)
+          assert.matches("was restored from a backup, and 1 founder has not joined yet", text, 1, true)
+          assert.is_nil(site.cluster[i]:run(function() return require "phub.hub.readiness".obstacle() end))
+        end
+        assert.is_nil(site:start(3))
+        assert.equal(0, site:command(3, "ready", "--wait", "60"))
+      end
+    end)
+
     it("stays marked after each signal, and after a later attempt with a wrong file", function()
       for _, signal in ipairs { "sigint", "sigterm", "sighup" } do
         local directory = folders.new()

@@ -268,6 +268,16 @@ return {
     end,
   },
   {
+    name = "missing_founders", severity = "warning",
+    advice = "Start the other nodes, with restored or empty directories, before you stop a node.",
+    find = function(facts, report)
+      local n = core.missing_founders(facts.hub)
+      if n == 0 then return end
+      local founders = counted(n, "founder has", "founders have")
+      report { text = ("was restored from a backup, and %s not joined yet"):format(founders), count = n }
+    end,
+  },
+  {
     name = "missing_voters", severity = "warning",
     advice = "Start each node, or run `phub forget NODE` if it is gone for good. If a majority is gone, run " ..
       "`phub reset-cluster-size SIZE`.",

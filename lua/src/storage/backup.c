@@ -202,6 +202,13 @@ static int restore_wait(lua_State *L) {
   return 2;
 }
 
+/* missing_founders(hub) -> see ph_hub_missing_founders */
+static int missing_founders(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushinteger(L, hub ? (lua_Integer)ph_hub_missing_founders(hub->h) : 0);
+  return 1;
+}
+
 /* ---- Hubs without turns */
 
 static int read_nothing(ph_store *store, ph_key *value) {
@@ -417,6 +424,7 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"restore_may_load", restore_may_load},
                                          {"restore_end_load", restore_end_load},
                                          {"restore_wait", restore_wait},
+                                         {"missing_founders", missing_founders},
                                          {"restore_directory", restore_directory},
                                          {"make_private_directory", make_private_directory},
                                          {"make_storage_directory", make_storage_directory},

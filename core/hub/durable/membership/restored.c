@@ -153,13 +153,22 @@ void ph__restore_discard(ph_hub *h, const ph_member *m) {
   }
 }
 
-static void look_at_founders(ph_hub *h) {
-  ph_founding *c = &h->durable.founding;
-  if (!c->restore.lacks_founders) return;
+static size_t count_missing_founders(const ph_hub *h) {
   size_t members = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     members += p->voter || p == h->durable.peers.self || (p->member && ph__peer_of(h, p->member));
-  if (members >= h->cfg.founding_size && !PH_BROKEN(RESTORE_LATE)) {
+  return members < h->cfg.founding_size ? h->cfg.founding_size - members : 0;
+}
+
+size_t ph_hub_missing_founders(const ph_hub *h) {
+  if (!h->durable.founding.restore.lacks_founders || !h->durable.roster.number) return 0;
+  return count_missing_founders(h);
+}
+
+static void look_at_founders(ph_hub *h) {
+  ph_founding *c = &h->durable.founding;
+  if (!c->restore.lacks_founders) return;
+  if (count_missing_founders(h) == 0 && !PH_BROKEN(RESTORE_LATE)) {
     c->restore.lacks_founders = false;
     ph__cluster_unstored(h);
   }
