@@ -127,6 +127,7 @@ typedef enum ph_restore_wait {
   PH_RESTORE_IS_UNDER_WAY,
   PH_RESTORE_AWAITS_LOADERS, /* which are absent, and may have finished it */
   PH_RESTORE_IS_INTERRUPTED, /* for good, and no child has run since it began */
+  PH_RESTORE_IS_UNCERTAIN,   /* members that were no loaders may have served since */
   PH_RESTORE_AWAITS_OTHERS   /* this node has no mark, but another member has */
 } ph_restore_wait;
 

@@ -80,6 +80,11 @@ local RESTORE_WAITS = {
     advice = "Start those nodes. If a directory is lost, start its node with an empty one." },
   interrupted = { text = "runs no children, because a restore was interrupted",
     advice = "Stop all nodes, empty their directories, and restore again." },
+  uncertain = {
+    text = "runs no children, because it has not seen the end of a restore, and other members may have newer data",
+    advice = "Stop only the nodes with this problem, and start all others. If those serve your data, restart the " ..
+      "stopped nodes with empty directories. Otherwise stop all nodes, move their directories away, and restore again.",
+  },
   others = { text = "runs no children, because other members have an unfinished restore",
     advice = "Start all nodes, and follow the advice for those members." },
 }

@@ -190,7 +190,7 @@ static int restore_wait(lua_State *L) {
       [PH_RESTORE_AWAITS_PAIRS] = "pairs",     [PH_RESTORE_EXCLUDES_NODE] = "excluded",
       [PH_RESTORE_IS_LATE] = "late",           [PH_RESTORE_IS_UNDER_WAY] = "loading",
       [PH_RESTORE_AWAITS_LOADERS] = "loaders", [PH_RESTORE_IS_INTERRUPTED] = "interrupted",
-      [PH_RESTORE_AWAITS_OTHERS] = "others"};
+      [PH_RESTORE_IS_UNCERTAIN] = "uncertain", [PH_RESTORE_AWAITS_OTHERS] = "others"};
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   lua_pushstring(L, hub ? names[ph_hub_restore_wait(hub->h)] : NULL);
   lua_newtable(L); /* wait, loaders */

@@ -9,7 +9,8 @@
  *  3. It was interrupted, and a loader without a mark has states. Either the restore has finished,
  *     or that loader was never marked, and then nothing was loaded anywhere.
  *
- * So no child can have run if all remaining loaders are present and marked. */
+ * So no child can have run if all remaining peers are loaders, present and marked. Any other peer
+ * may have missed the restore, or may have replaced a loader that had finished it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -103,6 +104,14 @@ static census count_loaders(const ph_hub *h) {
   return n;
 }
 
+static bool has_peer_besides_loaders(const ph_hub *h) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    bool is_other_peer = p != h->durable.peers.self && !ph__is_dead(p);
+    if (is_other_peer && !p->membership.is_loader) return true;
+  }
+  return false;
+}
+
 static bool may_remove_mark(const ph_hub *h) {
   census n = count_loaders(h);
   if (step_of(h) == PH_LOAD_INTERRUPTED) return n.unmarked_with_states > 0;
@@ -134,7 +143,8 @@ ph_restore_wait ph__load_wait(const ph_hub *h) {
   if (step_of(h) == PH_LOAD_UNDER_WAY || n.loading || may_remove_mark(h))
     return PH_RESTORE_IS_UNDER_WAY;
   if (n.in_other_cluster) return PH_RESTORE_IS_REFUSED;
-  return n.absent ? PH_RESTORE_AWAITS_LOADERS : PH_RESTORE_IS_INTERRUPTED;
+  if (n.absent) return PH_RESTORE_AWAITS_LOADERS;
+  return has_peer_besides_loaders(h) ? PH_RESTORE_IS_UNCERTAIN : PH_RESTORE_IS_INTERRUPTED;
 }
 
 const char *ph_hub_absent_loader(const ph_hub *h, size_t n) {
@@ -164,6 +174,13 @@ static void log_wait(ph_hub *h, ph_restore_wait wait) {
     ph_logf(h->env, PH_LOG_ERROR,
             "hub %s runs no children, because a restore was interrupted. Stop all nodes, empty "
             "their directories, and restore again",
+            h->id);
+  if (wait == PH_RESTORE_IS_UNCERTAIN)
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s runs no children, because this node has not seen the end of a restore, and "
+            "other members may have newer data. Stop only the nodes that log this, and start all "
+            "others. If those serve your data, restart the stopped nodes with empty directories. "
+            "Otherwise stop all nodes, move their directories away, and restore again",
             h->id);
   if (wait == PH_RESTORE_AWAITS_OTHERS)
     ph_logf(h->env, PH_LOG_WARN,

@@ -678,6 +678,30 @@ static void a_loader_learns_of_the_end_from_a_member(void **state) {
   sc_free(s);
 }
 
+/* Node 2 hears nothing of the others' loads. They serve, and then get new directories in turn. */
+static void a_loader_does_not_condemn_the_successors_of_the_others(void **state) {
+  (void)state;
+  sc *s = marked(SC_NO_QUORUM, "012");
+  load(s, "2");
+  hs_ms(s->w, 100);
+  sc_crash(s, "2");
+  load(s, "01");
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  for (int i = 0; i < 2; i++) {
+    restart_empty(s, i ? "1" : "0");
+    hs_ms(s->w, SC_PATIENCE_MS);
+  }
+  sc_count_to(s, 0, SAVED + 1, SAVED + 2);
+  start_as_three(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(wait_of(s, 2), PH_RESTORE_IS_UNCERTAIN);
+  sc_crash(s, "2");
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED + 2);
+  restart_empty(s, "2");
+  assert_all_read(s, SAVED + 2);
+  sc_free(s);
+}
+
 static void a_majority_that_has_loaded_goes_on_without_a_lost_directory(void **state) {
   (void)state;
   for (int loaded = 1; loaded <= 2; loaded++) {
@@ -788,6 +812,7 @@ int main(void) {
       cmocka_unit_test(a_late_founder_needs_the_same_file),
       cmocka_unit_test(marked_nodes_serve_nothing_until_all_have_loaded),
       cmocka_unit_test(a_loader_learns_of_the_end_from_a_member),
+      cmocka_unit_test(a_loader_does_not_condemn_the_successors_of_the_others),
       cmocka_unit_test(a_majority_that_has_loaded_goes_on_without_a_lost_directory),
       cmocka_unit_test(a_lone_mark_stops_no_cluster_that_has_served),
       cmocka_unit_test(a_member_that_has_missed_the_marks_waits_in_a_used_cluster),
