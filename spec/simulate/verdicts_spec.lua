@@ -1,4 +1,7 @@
 -- A pass hides nothing, and a correct application is not blamed.
+local fit = require "phub.testing.simulation.fit"
+local Run = require "phub.testing.simulation.run"
+local scripts = require "phub.testing.simulation.scripts"
 local support = require "spec.simulate.support"
 local testing = require "phub.testing"
 
@@ -15,6 +18,14 @@ describe("time that passes", function()
       local app = box(LOAN, options) .. DUE
       assert.equal("passes", replay(app, nil, { go("a", 1), { "wait", ms = 29 * DAY }, go("a", 2) }))
       assert.matches("overdue", replay(app, nil, { go("a", 1), { "wait", ms = 31 * DAY }, go("a", 2) }))
+    end)
+
+    it("reaches a timer that is years away, of an actor that " .. name, function()
+      local app = box('actor.after(730 * 86400000, "due")', options) .. "function Box:due() error 'expired' end"
+      assert.matches("expired", replay(app))
+      assert.matches("expired", replay(app:gsub("730", "30 * 365"), nil))
+      app = box(LOAN:gsub("30", "730"), options) .. DUE
+      assert.matches("overdue", replay(app, nil, { go("a", 1), { "wait", ms = 731 * DAY }, go("a", 2) }))
     end)
 
     it("ends a long chain of an actor that " .. name .. " before the final rule", function()
@@ -80,6 +91,35 @@ describe("a printed test", function()
     assert.matches("step 2 no longer fits", replay_with("'item: { id: string }'", REPLY))
     assert.matches("box.take cannot be called", replay_with("nil", REPLY))
     assert.matches("id 1 has no '.codes.1'", replay_with(SIGNATURE, "{ ids = { 'abcdef' } }"))
+  end)
+
+  describe("without an `http` rule", function()
+    local REQUEST = 'local answer = require "phub.http".request { url = "https://bank.example" }.body '
+
+    -- Prints a test for the first application, and plays it with the second.
+    local function replay_changed(first, second, steps)
+      local script = support.script(first, nil, steps)
+      fit.record(Run.play(script))
+      script.app = support.script(second).app
+      local spec = scripts.spec_of(script, "title")
+      return select(2, pcall(assert(load(spec, "spec", "t", { testing = testing, it = function(_, fn) fn() end }))))
+        or "passes"
+    end
+
+    it("fails if an invented answer excuses its mistake", function()
+      assert.matches("mistake .*give `http`", replay_changed(box "error 'mistake'", box(REQUEST .. "error 'mistake'")))
+    end)
+
+    it("fails if an earlier step has gained a request", function()
+      local PAY = "if self.is_paid then error 'mistake' end %s self.is_paid = answer ~= '{}'"
+      assert.matches("step 1 no longer fits.*give `http`",
+        replay_changed(box(PAY:format ""), box(PAY:format(REQUEST)), { go("a", 1), go("a", 2) }))
+    end)
+
+    it("passes after a correction", function()
+      assert.equal("passes", replay_changed(box("error 'mistake' " .. REQUEST), box(REQUEST)))
+      assert.equal("passes", replay_changed(box(REQUEST), box(REQUEST), { go("a", 1), go("a", 2) }))
+    end)
   end)
 
   it("fails if its user is denied and has left the rules", function()

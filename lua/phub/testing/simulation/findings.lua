@@ -11,6 +11,7 @@ local findings = {}
 
 local IS_WARNING = { dropped = true, logged = true }
 local IGNORES_ANSWERS = { replay = true, circular = true, logged = true }
+local EXCUSED = "unchecked: %s (after an invented answer: give `%s` in the rules file)"
 local BUDGET = 300 -- in short runs
 local STEPS_OF_SHORT_RUN = 50
 local OVERRUN_COSTS = { work = 10, memory = 20, cpu = BUDGET }
@@ -111,6 +112,8 @@ function findings.replay(script)
     local severity = findings.severity_of(problem)
     local fails = severity == "error" or severity == "warning"
     if fails then table.insert(lines, ("%s: %s: %s"):format(severity, problem.kind, problem.text)) end
+    local is_excused = severity == "unchecked" and problem.kind ~= "effect"
+    if is_excused and script.params then table.insert(lines, EXCUSED:format(problem.text, problem.invented)) end
   end
   return lines[1] and table.concat(lines, "\n")
 end

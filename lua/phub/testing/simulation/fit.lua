@@ -24,9 +24,17 @@ local function names_in(text)
   return text and table.concat(sorted_keys(add_names({}, { fields = signature.parse(text) }, "")), " ")
 end
 
+--- The first step with an invented answer. The last does not count, since a correction may let it reach a request.
+---@param run phub.simulation.run  of Run.play
+---@return integer?
+local function early_invention(run)
+  if run.invented_at and run.invented_at < #run.script.steps then return run.invented_at end
+end
+
 --- Records the names of the parameters in the run's script. References that have found no reply become plain values.
 ---@param run phub.simulation.run  of Run.play
 function fit.record(run)
+  run.script.invented_at = early_invention(run)
   run.script.params = {}
   for method, text in pairs(run.signatures) do run.script.params[method] = names_in(text) end
   for _, reference in ipairs(run.record.lost) do reference.container[reference.key] = reference.value end
@@ -51,6 +59,11 @@ function fit.check(run)
       local text = "step %d no longer fits, because %s is not among the `users` of the rules%s"
       return text:format(number, step.user, ADVICE)
     end
+  end
+  local invented_at = early_invention(run)
+  if invented_at and invented_at < (run.script.invented_at or math.huge) then
+    local text = "step %d no longer fits, because it gets an invented answer: give `%s` in the rules file"
+    return text:format(math.max(invented_at, 1), run.services.invented)
   end
   for _, reference in ipairs(run.record.lost) do
     if reference.is_misfit then

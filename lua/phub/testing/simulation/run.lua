@@ -20,6 +20,8 @@ local testing = require "phub.testing"
 ---@field pending table<integer, phub.simulation.step>  the unanswered requests, by id
 ---@field results table<string, { value: any }>  of other jobs
 ---@field skipped_ms number  by which the clocks have jumped
+---@field distant_timers number[]  when they are due; some may have been cancelled
+---@field invented_at? integer  the step during or after which a service has first invented an answer
 ---@field step_count integer  that have begun
 ---@field has_edge? boolean  one of them has had an edge value
 ---@field is_over? true  a problem prevents further steps
@@ -41,6 +43,8 @@ local SLEEP_MS = 70 * SECOND -- within which idle actors fall asleep, by default
 local REST_MS, SUSPENDED_MS, UNANSWERED_MS = 40 * SECOND, 100 * SECOND, 5 * MINUTE
 local QUIET_MS, QUIET_ATTEMPTS = 300, 5
 local MAX_IDLE_WORK = 2000000
+local YEAR_JUMP_MS = 400 * DAY
+local LAST_TIMER_TIME = FIRST_TIME + 50 * 365 * DAY -- a later timer is taken to mean "never"
 local MAX_YEARS = 40
 local MAX_ROUNDS = 10 -- of so many years, while the final rule fails
 local FREQUENT_MS = 10 * SECOND -- timers this frequent make further years too expensive
@@ -67,6 +71,10 @@ function EVENTS.ran(self, ...) self.record:add_method(...) end
 function EVENTS.saved(self, id, packed)
   local _, state = core.state_value(packed)
   self.record.states[id] = state
+end
+
+function EVENTS.distant_timer(self, due)
+  if due <= LAST_TIMER_TIME then table.insert(self.distant_timers, due) end
 end
 
 function EVENTS.failed(_, text) error((text:gsub(": testing.cluster.*", ", so the application cannot start")), 0) end
@@ -112,6 +120,7 @@ local function pass(self, ms)
   self.overrun = overrun
   if overrun then return give_up(self, "endless", ("%s:%d: %s"):format(file, line, OVERRUNS[overrun])) end
   if not ok then error(err, 0) end
+  if self.services.invented then self.invented_at = self.invented_at or self.step_count end
   for number = 1, #self.cluster do
     for _, event in ipairs(ask(self, number, "take_events")) do
       EVENTS[event[1]](self, table.unpack(event, 2, event.n))
@@ -269,14 +278,27 @@ local function rest(self, is_final)
   return (problems.try("at_rest", self.rules.at_rest, core.copy(world)))
 end
 
+---@return integer? ms
+local function time_to_distant_timer(self)
+  local now, earliest = wall_ms(self), nil
+  for _, due in ipairs(self.distant_timers) do
+    if due > now then earliest = math.min(earliest or due, due) end
+  end
+  return earliest and math.ceil(earliest - now)
+end
+
 --- A jump fires only one timer of a chain, and ends only one sleep of a task. So years pass until nothing runs.
 ---@return boolean is_finished  false if timers or tasks still run
 local function follow_timers(self)
+  local jump_ms = YEAR_JUMP_MS
   for _ = 1, MAX_YEARS do
     local count = self.record.write_count
     local function has_run() return self.record.write_count > count end
-    move_clocks(self, 400 * DAY)
-    if not (has_run() or activity_of(self).task) then return true end
+    move_clocks(self, jump_ms)
+    local is_active = has_run() or activity_of(self).task
+    local gap_ms = is_active and 0 or time_to_distant_timer(self)
+    if not gap_ms then return true end
+    jump_ms = math.max(YEAR_JUMP_MS, gap_ms)
     count = self.record.write_count
     if pass_until(self, FREQUENT_MS, has_run) then break end
   end
@@ -329,7 +351,7 @@ end
 ---@return phub.simulation.run
 function Run.with(script, fn, max_work)
   local self = setmetatable({ script = script, record = Record.new(), problems = {}, functions = {}, pending = {},
-    results = {}, skipped_ms = 0, step_count = 0 }, Run)
+    results = {}, skipped_ms = 0, distant_timers = {}, step_count = 0 }, Run)
   self.rules = load_rules(script.rules, { seed = script.seed or 1, wall_ms = function() return wall_ms(self) end })
   self.services = Services.new(self.rules, function(failure) EVENTS.problem(self, "rule", failure) end)
   self.cluster = testing.cluster {

@@ -9,6 +9,7 @@ local scripts = {}
 ---@field seed? integer  default 1
 ---@field nodes? integer  default 1
 ---@field params? table<string, string>  the names of the parameters when the test was printed, by TYPE.METHOD
+---@field invented_at? integer  the first step that got an invented answer then; 0: the start of the application
 ---@field steps phub.simulation.step[]
 
 ---@class phub.simulation.step
@@ -35,7 +36,7 @@ local REQUIRED = {
 local text, positive = schema.string(4096), schema.integer(1)
 local SCRIPT = {
   app = text, rules = text, seed = schema.integer(math.mininteger), nodes = schema.integer(1, 64), steps = schema.table,
-  params = schema.table,
+  params = schema.table, invented_at = schema.integer(0),
 }
 local STEP = {
   text, id = positive, type = text, name = function() end, method = text, args = schema.table, user = text,
@@ -130,7 +131,7 @@ end
 ---@return string
 function scripts.spec_of(script, title)
   local head = "  testing.replay { "
-  for _, field in ipairs { "app", "rules", "seed", "nodes" } do
+  for _, field in ipairs { "app", "rules", "seed", "nodes", "invented_at" } do
     if script[field] then head = ("%s%s = %s, "):format(head, field, scalar_source(script[field])) end
   end
   local lines = { ("it(%s, function()"):format(scalar_source(title)), head .. "steps = {" }

@@ -13,6 +13,7 @@ local states = require "phub.actor.state.states"
 local detectors = {}
 
 local MAX_STATE_BYTES = 4096 -- of a state that guides the search
+local YEAR_MS = 365 * 86400000
 local LIBRARIES = "/lua/5%.%d/" -- in the paths at which Debian and LuaRocks install modules
 
 --- The function that each client's process has requested, for errors that name no line.
@@ -113,8 +114,19 @@ local function on_log(text, level, kind)
   return text
 end
 
+--- Reports each timer that the run's next jump of the clocks may not reach.
+local function watch_distant_timers()
+  local set_timer = core.server_noted_timer
+  rawset(core, "server_noted_timer", function(name, ms, ...)
+    local is_distant = type(ms) == "number" and ms > YEAR_MS and name ~= core.once_timer
+    if is_distant then detectors.emit("distant_timer", core.wall() + 0.0 + ms) end
+    return set_timer(name, ms, ...)
+  end)
+end
+
 ---@param rules phub.simulation.rules
 function detectors.install(rules)
+  watch_distant_timers()
   observers.add { began = on_begin, ended = function(call) on_end(call, rules) end }
   once.enable_rehearsals(function(text, kind) report(kind or "replay", text) end)
   once.observe_cycles(on_cycle)
