@@ -252,6 +252,27 @@ describe("what is legal, but hardly meant, gets a warning", function()
     assert.matches(place .. ": phub.run has got nil", lines[1], 1, true)
   end)
 
+  it("a call in place of the function of phub.run", function()
+    local HEAD = 'local phub = require "phub"\nlocal function main() phub.process.spawn(os.exit, 0) end\n'
+    local _, lines, place = run(HEAD .. "phub.run(main()) --!")
+    assert.equal(1, #lines)
+    assert.matches(place .. ": phub.run has got no function, because main() returns nothing", lines[1], 1, true)
+    for _, line in ipairs { "main() phub.run()", "main() phub.run() -- not phub.run(main())",
+      "main() phub.run(table.unpack(arg))" } do
+      assert.same({ { code = 0 }, {} }, { run(HEAD .. line) }, line)
+    end
+  end)
+
+  local STRATEGY = [[
+    local own = setmetatable({ name = "own" }, { __index = phub.strategy.distribution.consistent_hashing })
+    %s
+    assert(phub.start_link { hub_id = id, distribution_strategy = own })]]
+  warns("a misspelt method of a strategy that inherits it", "never calls belong_to: did you mean belongs_to",
+    STRATEGY:format "function own:belong_to() end --!")
+  is_quiet("but not its other methods", STRATEGY:format [[
+    function own:init_ring() end function own:unit() end function own:belongs() end
+    function own:child_init() end function own:children_init() return true end]])
+
   it("but not a program that fails before it starts its actors", function()
     local _, lines = run 'local actor = require "phub.actor"\nactor("box", {})\nerror "no"\nactor.start()'
     assert.not_matches("warn:", table.concat(lines))

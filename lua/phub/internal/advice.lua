@@ -122,6 +122,17 @@ function rules.run_lacks_function()
   program.advise(program.place(), "phub.run has got nil instead of a function, so it only serves other processes")
 end
 
+-- `phub.run(main())` passes nothing if `main` returns nothing. Only the source tells it from `phub.run()`.
+function rules.run_has_no_arguments()
+  local caller = debug.getinfo(4, "Sl") -- above the rule, its caller in C, and phub.run
+  if not (caller and program.owns(caller)) then return end
+  local code = require "phub.internal.sources".line_of_frame(caller):gsub("%-%-.*", "")
+  local called = code:match "%f[%w_]run%s*%(%s*([%a_][%w_.:]*)%s*%b()%s*%)"
+  if not called or called:find "unpack$" or called == "select" then return end
+  local text = "phub.run has got no function, because %s() returns nothing. Pass the function without calling it"
+  program.advise(program.place(), text, called)
+end
+
 -- True if only the standalone interpreter can catch an error of `phub.run`.
 ---@return boolean
 local function is_uncaught()

@@ -96,4 +96,12 @@ end
 ---@return string
 function sources.line(source, line) return lines_of(source)[line] or "" end
 
+--- The current line of a frame, or "" if its file cannot be read. Keeps nothing.
+---@param frame debuginfo  with the fields of "Sl"
+---@return string
+function sources.line_of_frame(frame)
+  local source = files[frame.source] or frame.source:sub(1, 1) == "@" and read(frame.source:sub(2))
+  return source and sources.line(source, frame.currentline) or ""
+end
+
 return sources

@@ -4,6 +4,7 @@ local process = require "phub.process"
 local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local sorted_keys = require "phub.internal.sorted_keys"
+local spelling = require "phub.internal.spelling"
 
 local own = {}
 
@@ -98,6 +99,23 @@ local function warn_of_dots(kind, given)
   end
 end
 
+-- A method of phub's that the strategy inherits hides a misspelt one. "init" resembles too many words.
+local function warn_of_misspellings(kind, given)
+  local methods, inherited, candidates = kinds[kind].must, {}, {}
+  for field in pairs(methods) do
+    if field ~= "init" and not program.has_function(given[field]) then inherited[field] = true end
+  end
+  for field, fn in next, given do
+    if type(field) == "string" and not methods[field] and program.has_function(fn) then candidates[field] = fn end
+  end
+  for _, field in ipairs(sorted_keys(candidates)) do
+    local meant = spelling.closest(field, inherited)
+    if meant then
+      program.advise(program.place_of(candidates[field]), "phub never calls %s: did you mean %s?", field, meant)
+    end
+  end
+end
+
 --- What is wrong with a strategy: a field and a message, or nothing.
 ---@param kind string
 ---@param given table
@@ -108,8 +126,9 @@ function own.wrong(kind, given)
   if not field then field, message = wrong(given, common) end
   if not field then field, message = wrong(given, kinds[kind].must, true) end
   if not field then field, message = wrong(given, kinds[kind].may) end
-  if not field then warn_of_dots(kind, given) end
-  return field, message
+  if field then return field, message end
+  warn_of_dots(kind, given)
+  warn_of_misspellings(kind, given)
 end
 
 -- Hubs compare values: 15000 and 15e3 are the same.

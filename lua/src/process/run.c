@@ -372,6 +372,7 @@ static int run_spawn(lph_ctx *ctx, lua_State *L) {
 static int core_run(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ctx->ran = true;
+  if (lua_gettop(L) == 0) lph_advise(L, "run_has_no_arguments", 0);
   if (lua_gettop(L) == 1 && lua_isnil(L, 1)) {
     lph_advise(L, "run_lacks_function", 0);
     lua_settop(L, 0);
