@@ -249,6 +249,10 @@
     "a started child is gone") \
   X(NO_ANSWER, "a leaver keeps a state for which its strategy names no node", "a state is lost") \
   X(GUIDED_DRAINED, "a guided child does not start on a drained node", "a child does not start") \
+  X(AFTER_STOP, "a message may go to a child that its node has asked to stop", \
+    "a message for the next child of that id is lost") \
+  X(HELD_END, "a node without a quorum releases the row of a child that has ended", \
+    "a finished job runs again") \
   X(REQUEST_ORDER, "a request may begin before an earlier one for its id", \
     "a child that was stopped and started again is gone") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \

@@ -68,6 +68,8 @@ static ph_member *keeper_of(const ph_row *r) {
  * Messages for one that no node can start wait at its arbiter. A node that stands still is not
  * waited for: it gets the messages for its child, behind those that it has already. */
 static bool settle(ph_hub *h, ph_pending *p) {
+  bool follows_stop = !ph_list_empty(&p->after_stop);
+  if (follows_stop && !ph__pending_has_routable(p)) return false; /* they are admitted first */
   const ph_row *row = ph_hub_find(h, p->id, p->id_len);
   ph_member *arbiter = ph__arbiter_of(h, p->hash), *home = row ? ph__home_of(h, row) : NULL;
   ph_member *keeper = row ? keeper_of(row) : NULL;
@@ -78,6 +80,7 @@ static bool settle(ph_hub *h, ph_pending *p) {
     pass_all(h, p, &p->mail, to);
     pass_all(h, p, &p->routes, to);
     pass_all(h, p, &p->late, to);
+    pass_all(h, p, &p->after_stop, to);
   }
   bool nobody = ph__pending_is_empty(p);
   bool begins = row && (home || !arbiter); /* without an arbiter there is no quorum yet */

@@ -12,6 +12,7 @@
  * messages go, now or once the child runs. need.c: those that need it. mail.c: messages that are
  * accepted here. call.c: when a call is repeated. last_failure.c: why the child does not run.
  * wake.c: messages wake a sleeping child. succession.c: tells a child from the next one of its id.
+ * after_stop.c: messages that follow a stop of this node.
  */
 #ifndef PH_HUB_POST_H
 #define PH_HUB_POST_H
@@ -20,8 +21,7 @@
 
 typedef enum ph_inquiry { /* about a child that this node's registry lacks */
                           PH_UNASKED,
-                          PH_AWAITS_OWN_START, /* an operation of this node is about to start the
-                                                  child */
+                          PH_AWAITS_OWN_REQUEST, /* this node is starting or stopping it */
                           PH_ASKS_ARBITER,
                           PH_ASKS_LATER, /* the arbiter was uncertain, and is asked again when
                                             `news` fires */
@@ -34,10 +34,12 @@ typedef struct ph_pending { /* messages that wait for one id */
   ph_hub *hub;
   uint64_t hash;
   ph_list routes;
-  ph_list late;     /* that came after the question to the arbiter: it is asked again for them */
-  ph_list mail;     /* ph_route too: what an instance had not read; goes first */
-  ph_list ready;    /* in hub->mail.routed: to be looked at in this turn */
-  ph_pid dead;      /* it has ended, which the registry here does not say yet; 0: none */
+  ph_list late;       /* that came after the question to the arbiter: it is asked again for them */
+  ph_list after_stop; /* that follow a stop of this node: see after_stop.c */
+  uint64_t after_last_stop; /* the order of the latest stop that has taken effect, plus 1 */
+  ph_list mail;             /* ph_route too: what an instance had not read; goes first */
+  ph_list ready;            /* in hub->mail.routed: to be looked at in this turn */
+  ph_pid dead;              /* it has ended, which the registry here does not say yet; 0: none */
   ph_timer news;    /* Then it says so soon, or the process was only about to move, and works on. */
   ph_bytes *why;    /* the child failed on another node, for this reason; NULL: none is known */
   ph_fence barrier; /* the arbiter's denial counts once it has fired: see ph_certainty */
@@ -62,8 +64,9 @@ typedef struct ph_pending { /* messages that wait for one id */
 typedef struct ph_mail { /* a message among them */
   ph_route route;
   ph_msg *m;
-  uint32_t bytes; /* its share of ph_mail_room.bytes */
-  uint64_t start; /* ph__start_tag of the child that it was routed to; 0: none */
+  uint32_t bytes;   /* its share of ph_mail_room.bytes */
+  uint64_t start;   /* ph__start_tag of the child that it was routed to; 0: none */
+  uint64_t next_op; /* in `after_stop`: the order of the first operation that is later */
 } ph_mail;
 
 typedef struct ph_mail_room {
@@ -73,9 +76,11 @@ typedef struct ph_mail_room {
   size_t unread;       /* those that nobody will read, as the hub ends */
   ph_index last_at;    /* processes that have ended, whose messages may still come: pending.c */
   uint64_t questions;  /* so far */
-  bool own_answered;   /* a start of this node's has its answer, and no row */
-  /* requests/op.c: is an operation of this node about to start the child? */
+  size_t own_stops;    /* operations of this node that stop children, and have no answer yet */
+  bool own_answered;   /* a request of this node's has its answer, and no row */
+  /* requests/op.c: is an operation of this node about to start the child, or to stop it? */
   bool (*is_starting)(ph_hub *h, const char *id, size_t n);
+  bool (*is_stopping)(ph_hub *h, const char *id, size_t n);
   /* requests/need.c: starts it, sets p->start, and calls ph__need_started later, unless it returns
    * an error. */
   int (*start)(ph_hub *h, ph_pending *p, const ph_origin *by);
@@ -87,7 +92,8 @@ void ph__mail_end(ph_hub *h);
 ph_pending *ph__pending_find(ph_hub *h, const char *id, size_t n); /* NULL: none */
 ph_pending *ph__pending_new(ph_hub *h, const char *id, size_t n);
 bool ph__pending_is_empty(const ph_pending *p);
-void ph__pending_check(ph_hub *h, ph_pending *p); /* frees it when nothing waits */
+bool ph__pending_has_routable(const ph_pending *p); /* routes that do not wait for a stop */
+void ph__pending_check(ph_hub *h, ph_pending *p);   /* frees it when nothing waits */
 /* Holds messages for a moved child until its old node has returned the earlier ones. PH_ENOMEM */
 int ph__pending_await_returns(ph_hub *h, const ph_row *r) PH_MUST_CHECK;
 void ph__pending_look(ph_hub *h, ph_pending *p); /* in the next turn: can its messages go? */
@@ -133,6 +139,15 @@ bool ph__has_exited(const ph_hub *h, const ph_row *r, uint64_t start);
 void ph__drop_outdated(ph_hub *h, ph_pending *p, const ph_row *r);
 /* The start of this process has ended: answers the unread calls that need their child. */
 void ph__mail_stopped(const ph_hub *h, const ph_child *c, ph_proc *p);
+
+/* ---- after_stop.c */
+bool ph__awaits_own_stop(ph_hub *h, const char *id, size_t n); /* true: new messages must wait */
+void ph__after_stop_add(ph_hub *h, ph_pending *p, ph_route *r);
+/* The stop of the operation with this order has taken effect. It ends the messages before it. */
+void ph__after_stop_done(ph_hub *h, const char *id, size_t n, uint64_t op);
+/* Makes the waiting messages routable once it is their turn. False: there is nothing to route, and
+ * p may have been freed. */
+bool ph__after_stop_admit(ph_hub *h, ph_pending *p);
 
 /* ---- need.c */
 ph_origin ph__origin_ref(const ph_origin *o); /* with references of its own */

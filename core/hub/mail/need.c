@@ -33,7 +33,9 @@ void ph__previous_set(ph_pending *p, const ph_origin *o, uint64_t start) {
 }
 
 void ph__need_spec(ph_pending *p, const ph_origin *o) {
-  const ph_list *routes = ph_list_empty(&p->late) ? &p->routes : &p->late;
+  const ph_list *routes = &p->after_stop;
+  if (ph_list_empty(routes)) routes = &p->late;
+  if (ph_list_empty(routes)) routes = &p->routes;
   ph_route *r = ph_list_empty(routes) ? NULL : PH_CONTAINER(routes->prev, ph_route, list);
   if (r && r->needs && !r->origin.spec) r->origin = ph__origin_ref(o);
 }

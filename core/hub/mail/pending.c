@@ -47,12 +47,17 @@ void ph__pending_look(ph_hub *h, ph_pending *p) {
   ph__kick(h);
 }
 
+bool ph__pending_has_routable(const ph_pending *p) {
+  return !ph_list_empty(&p->routes) || !ph_list_empty(&p->late) || !ph_list_empty(&p->mail);
+}
+
 bool ph__pending_is_empty(const ph_pending *p) {
-  return ph_list_empty(&p->routes) && ph_list_empty(&p->late) && ph_list_empty(&p->mail);
+  return !ph__pending_has_routable(p) && ph_list_empty(&p->after_stop);
 }
 
 void ph__pending_check(ph_hub *h, ph_pending *p) {
-  if (!p->answering && !ph__fence_waits(&p->returned) && ph__pending_is_empty(p)) drop(h, p);
+  if (p->answering || ph__fence_waits(&p->returned) || ph__pending_has_routable(p)) return;
+  ph_list_empty(&p->after_stop) ? drop(h, p) : ph__pending_look(h, p);
 }
 
 static void stop_awaiting_returns(ph_pending *p) {
@@ -129,6 +134,7 @@ ph_pending *ph__pending_new(ph_hub *h, const char *id, size_t n) {
   memcpy(p->id, id, n);
   ph_list_init(&p->routes);
   ph_list_init(&p->late);
+  ph_list_init(&p->after_stop);
   ph_list_init(&p->mail);
   ph_list_init(&p->ready);
   return p;
@@ -275,7 +281,7 @@ static void lost(ph_hub *h, const char *id, size_t n, ph_msg *m) {
 static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m, uint64_t start) {
   ph_row *row = ph_hub_find(h, id, n);
   const ph_pending *p = ph__pending_find(h, id, n);
-  bool is_awaited = p && !ph__pending_is_empty(p);
+  bool is_awaited = p && ph__pending_has_routable(p);
   bool is_outdated = row ? start && !m->needs && !ph__lives_on(h, row, start)
                          : !is_awaited && h->directory->denial(h) != PH_NEEDS_LOOKUP;
   if (is_outdated) {

@@ -63,7 +63,7 @@ static bool has_waiting_sender(ph_route *r) {
   return !ph__mail_of(r);
 }
 
-/* Answers the routes that pass the test. False: no other route waits, and p may have been freed. */
+/* Answers the routes that pass the test. False: no other is routable, and p may have been freed. */
 static bool answer_some(ph_hub *h, ph_pending *p, bool (*test)(ph_route *), int err) {
   ph_list chosen, *lists[] = {&p->mail, &p->routes, &p->late};
   if (p->answering) return false;
@@ -77,7 +77,7 @@ static bool answer_some(ph_hub *h, ph_pending *p, bool (*test)(ph_route *), int 
   p->answering = true;
   for (ph_route *r; (r = PH_POP(ph_route, &chosen, list));) answer_one(h, p, r, err, 0);
   p->answering = false;
-  bool has_more = !ph__pending_is_empty(p);
+  bool has_more = ph__pending_has_routable(p);
   ph__pending_check(h, p);
   return has_more;
 }
@@ -145,7 +145,7 @@ void ph__pending_ask(ph_hub *h, ph_pending *p) {
 /* An operation of this node may be about to start the child: then its answer decides. */
 static void await_own(ph_hub *h, ph_pending *p) {
   if (h->mail.is_starting(h, p->id, p->id_len))
-    p->inquiry = PH_AWAITS_OWN_START;
+    p->inquiry = PH_AWAITS_OWN_REQUEST;
   else
     ph__pending_ask(h, p);
 }
@@ -209,6 +209,7 @@ static bool delays_leave(const ph_hub *h, const ph_pending *p, const ph_row *r) 
 
 /* A child that has just ended may have been started again: its arbiter is asked. */
 static void try_answer(ph_hub *h, ph_pending *p) {
+  if (!ph__after_stop_admit(h, p)) return;
   ph_row *r = ph_hub_find(h, p->id, p->id_len);
   ph_pid pid = ph__reader(h, r);
   if (r && p->inquiry >= PH_MAY_START) p->inquiry = PH_UNASKED;
@@ -264,6 +265,7 @@ int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) {
                                   : PH_EAGAIN;      /* a strategy sends: nothing may change now */
   if (ph__pending_find(h, id, len)) return later;   /* others wait before */
   if (ph_seal_is_set(&h->node->seal)) return later; /* what others have said is yet to be read */
+  if (h->mail.own_stops && ph__awaits_own_stop(h, id, len)) return later;
   const ph_row *row = ph__row_find(h, id, len);
   if (row && !row->live) row = NULL;
   *pid = ph__reader(h, row);
@@ -275,9 +277,11 @@ int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) {
   return !row && alone && !h->mail.is_starting(h, id, len) ? PH_ENOCHILD : later;
 }
 
-/* The answer to a probe; PH_EAGAIN: only the arbiter can give it. */
+/* The answer to a probe; PH_EAGAIN: it takes the arbiter, or the result of a request. */
 static int probe_here(ph_hub *h, const char *id, size_t len) {
+  if (ph__awaits_own_stop(h, id, len)) return PH_EAGAIN;
   if (ph_hub_find(h, id, len)) return 0;
+  if (h->mail.is_starting(h, id, len)) return PH_EAGAIN;
   if (ph__trusts_own_registry(h)) return PH_ENOCHILD;
   return ph__partitioned(&h->self) ? PH_EPARTITIONED : PH_EAGAIN;
 }
@@ -301,7 +305,8 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
   if (err != PH_EAGAIN && (err || *pid != dead)) return err;
   ph_pending *p = ph__pending_find(h, id, len);
   const ph_row *known = ph_hub_find(h, id, len);
-  if (known && ph__is_known_ruined(known)) return PH_ERUINED;
+  bool follows_stop = (p && !ph_list_empty(&p->after_stop)) || ph__awaits_own_stop(h, id, len);
+  if (known && !follows_stop && ph__is_known_ruined(known)) return PH_ERUINED;
   /* the child may have been started since its arbiter was asked */
   bool has_asked = p && (p->inquiry >= PH_ASKS_ARBITER || p->answering);
   bool late = p && (!ph_list_empty(&p->late) || (!known && has_asked));
@@ -309,7 +314,7 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
   if (!p) {
     p = ph__pending_new(h, id, len);
     if (!p) return PH_ENOMEM;
-    if (known) await_instance(h, p, known);
+    if (known && !follows_stop) await_instance(h, p, known);
   } else if (ph__fence_waits(&p->returned) && ph__pending_is_empty(p)) {
     p->since = ph_now(h->env); /* an earlier stop does not concern this first message */
     p->lived = false;
@@ -322,6 +327,10 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
   r->hub = h;
   r->pending = p;
   r->origin = (ph_origin){0};
+  if (follows_stop) {
+    ph__after_stop_add(h, p, r);
+    return PH_EAGAIN;
+  }
   p->has_probes |= r->probes;
   ph_list_push(late ? &p->late : &p->routes, &r->list);
   if (must_ask && may_start_unasked(h, p, r, dead))
@@ -381,7 +390,7 @@ void ph__routes_run(ph_hub *h) {
   ph_index_iter it = {0};
   ph_pending *p;
   while (h->mail.own_answered && (p = ph_index_next(&h->mail.pendings, &it)))
-    if (p->inquiry == PH_AWAITS_OWN_START) ph__pending_look(h, p);
+    if (p->inquiry == PH_AWAITS_OWN_REQUEST) ph__pending_look(h, p);
   h->mail.own_answered = false;
   ph_list now;
   ph_list_init(&now);
@@ -391,6 +400,7 @@ void ph__routes_run(ph_hub *h) {
 
 void ph__pending_end(ph_hub *h, ph_pending *p) {
   ph__fence_end(&p->returned);
+  ph_list_move(&p->late, &p->after_stop);
   answer(h, p, PH_ENOTALIVE, 0);
 }
 

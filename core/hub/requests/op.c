@@ -22,6 +22,7 @@ void ph__requests_begin(ph_hub *h) {
   q->next_start = ph__first_number(h);
   q->next_other = q->next_start | UINT64_C(1) << 63;
   h->mail.is_starting = ph__is_starting;
+  h->mail.is_stopping = ph__is_stopping;
   h->mail.start = ph__need_submit;
 }
 
@@ -309,6 +310,7 @@ void ph__op_check(ph_op *op) {
   if (ph__fence_waits(&op->fence)) return;
   if (op->kind == PH_OP_START && op->opt.rollback && rollback(op)) return;
   op->finished = true;
+  op->hub->mail.own_stops -= op->kind == PH_OP_STOP;
   if (op->opt.asker) ph_index_remove(&op->hub->requests.askers, ph_hash64(op->opt.asker), op);
   ph_timer_stop(&op->hub->sys->timers, &op->timer);
   ph_list_remove(&op->all);
@@ -414,8 +416,8 @@ bool ph_op_look_up(ph_op *op, size_t n) {
   if (!h || op->kind != PH_OP_START || h->registry.live_count == 0) return false;
   for (; n > 0 && op->looked_up < op->count; n--) {
     ph_req *q = &op->rows[op->looked_up++];
-    const ph_row *r = ph_hub_find(h, q->id, q->id_len);
-    if (!r || ph__is_stopping(h, r)) continue; /* the start then waits for the stop */
+    if (!ph_hub_find(h, q->id, q->id_len)) continue;
+    if (ph__is_stopping(h, q->id, q->id_len)) continue; /* the start then waits for the stop */
     if (q->spec->durable) ph_hub_expect_durable(h, q->id, q->id_len);
     q->status = PH_ROW_ERROR;
     q->err = PH_EALREADY;
@@ -460,6 +462,7 @@ int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *, ph_op *
   op->done = done;
   op->ctx = ctx;
   op->submitted = true;
+  h->mail.own_stops += op->kind == PH_OP_STOP;
   ph_list_push(&h->requests.ops, &op->all);
   work(op);
   return 0;

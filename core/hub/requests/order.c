@@ -78,8 +78,9 @@ bool ph__is_starting(ph_hub *h, const char *id, size_t n) {
   return find(h, &(query){NULL, id, n, STARTS}) != NULL;
 }
 
-bool ph__is_stopping(const ph_hub *h, const ph_row *r) {
-  for (const ph_req *q = r->reqs; q; q = q->next_of_row)
+bool ph__is_stopping(ph_hub *h, const char *id, size_t n) {
+  const ph_row *r = ph__row_find(h, id, n);
+  for (const ph_req *q = r ? r->reqs : NULL; q; q = q->next_of_row)
     if (q->op->kind == PH_OP_STOP && q->state != PH_STOP_DRAINING) return true;
-  return find(h, &(query){NULL, r->id, r->id_len, STOPS}) != NULL;
+  return find(h, &(query){NULL, id, n, STOPS}) != NULL;
 }

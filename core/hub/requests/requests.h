@@ -215,7 +215,7 @@ void ph__order_remove(ph_hub *h, const ph_req *q);     /* it will not begin, unl
 void ph__order_begins(ph_hub *h, const ph_req *q);     /* begins the earlier ones for its id */
 /* True if this node has asked for a start, or a stop, that has yet to take effect. */
 bool ph__is_starting(ph_hub *h, const char *id, size_t n);
-bool ph__is_stopping(const ph_hub *h, const ph_row *r);
+bool ph__is_stopping(ph_hub *h, const char *id, size_t n);
 
 /* ---- start.c */
 extern const ph_req_machine ph__start_machine;

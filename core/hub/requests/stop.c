@@ -37,7 +37,13 @@ void ph_op_bind(ph_op *op, uint64_t tag) {
 
 /* ---- Results */
 
+/* A rollback ends only its own start, and so no message for a later child. */
+static void end_earlier_mail(ph_hub *h, const ph_req *q) {
+  if (!q->op->undoes) ph__after_stop_done(h, q->id, q->id_len, q->op->order);
+}
+
 static void finish(ph_hub *h, ph_req *q, int err) {
+  if (err == PH_ENOTFOUND) end_earlier_mail(h, q);
   if (err == PH_ENOTFOUND && q->tag & 1 && q->op->opt.is_repetition) err = 0;
   q->err = ph__req_timeout_error(h, q, err);
   if (q->row) ph__starts_resolve(q);
@@ -46,6 +52,7 @@ static void finish(ph_hub *h, ph_req *q, int err) {
 
 static void drain(ph_hub *h, ph_req *q) {
   ph__req_enter(q, PH_STOP_DRAINING);
+  end_earlier_mail(h, q);
   ph__row_dirty(h, q->row);
 }
 

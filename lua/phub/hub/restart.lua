@@ -169,6 +169,9 @@ function restart.restart_child(hub, child, options)
   core.check_wait()
   local hub_id = type(hub) == "string" and hub or hub.hub_id
   local deadline = core.now() + (options and rawget(options, "timeout") or TIMEOUT_MS)
+  if core.child_lookup(hub_id, id) then -- waits for a stop that this node has requested
+    core.child_exists(hub_id, id, math.max(deadline - core.now(), 0))
+  end
   local done, problem
   repeat
     done, problem = restart_all(hub_id, id, child, deadline)

@@ -29,7 +29,21 @@ local function migrate(hub, id)
   calls.make("phub.migrate_child", ms, hub.id, id, draw.pick(draw.one(program.plan.names), nil), { timeout = ms })
 end
 
+-- Stops a child, and at once sends a message with the spec of its successor.
+local function replace(hub)
+  local spec = jobs.new_spec(hub, "replaced")
+  local options = children.place(hub, { spec.id }, { awaitable = true })
+  local start = calls.make("phub.start_children", nil, hub.id, { spec }, options)
+  if not start then return end
+  if draw.chance(0.7) then start:await() end
+  local stop = calls.make("phub.stop_children", nil, hub.id, { spec.id }, { awaitable = true })
+  note_success("replaced", spec.id, stop)
+  spec.start[3][1].is_successor = true
+  if calls.make("phub.send", nil, hub.id, spec, { greets = true }) then report.note("greeting", spec.id) end
+end
+
 return {
+  { name = "replace_child", run = function() phub.process.spawn(replace, program.hub()) end },
   { name = "start_job", weight = 4, run = function()
     local hub = program.hub()
     if #jobs.ids(hub) >= MOST_JOBS then return end

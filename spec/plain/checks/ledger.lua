@@ -7,7 +7,8 @@
 --   finished ID   it has ended for good by itself  restarting ID it may begin again with a fresh state
 --   counts ID N   its state has become N           remains ID    it is registered after the recovery
 --   leaving NODE  the node gets a signal           prepared NODE a function of before_stop has run there
---   isolated ID   an instance has exited while its hub had no quorum
+--   replaced ID   a stop was acknowledged          greeting ID   a message with a spec has followed that stop
+--   misread ID    the stopped child has read it    greeted ID    the next child has read it
 --   recovered     all registries agree
 
 local Ledger = {}
@@ -77,9 +78,11 @@ function Ledger:check(child)
   end
   if not self.plan.is_gentle then return end -- the news of an end may die with its node
   if child.stopped and child.remains then self:fail("a stopped child runs again: %s", child.id) end
+  if child.replaced and child.misread then self:fail("a message has overtaken a stop: %s", child.id) end
+  local is_greeting_due = child.replaced and child.greeting and keeps_states(self.plan, child.hub)
+  if is_greeting_due and not child.greeted then self:fail("a message after a stop is lost: %s", child.id) end
   local has_run_twice = child.finishes > 1 and reads_orders_in_one_place(child.hub)
-  local has_uncommitted_end = child.isolated and child.hub.storage == "database" -- a commit takes a quorum
-  if child.restarting or has_uncommitted_end then return end
+  if child.restarting then return end
   if child.finished and (child.remains or has_run_twice) then
     self:fail("a finished child runs again: %s", child.id)
   end

@@ -10,9 +10,10 @@ local pick = draw.pick
 
 local jobs = {}
 
----@param order { busy?: number, reason?: string }  it counts, or ends with the reason after being busy
+---@param order { busy?: number, reason?: string, greets?: true }  it counts, or ends with the reason after being busy
 ---@return string? reason
 local function obey(job, order)
+  if order.greets then return report.note(job.is_successor and "greeted" or "misread", job.id) end
   if not order.reason then
     job.count = job.count + 1
     return report.note("counts", job.id, job.count)
@@ -54,7 +55,6 @@ local function trace_end(id, pid)
   process.monitor(pid)
   local reason = process.receive()[4]
   report.trace("%s of %s exits: %s", pid, id, report.show(reason))
-  if phub.is_partitioned(id:match "^%a+") then report.note("isolated", id) end
 end
 
 function jobs.start(job)
@@ -64,9 +64,10 @@ function jobs.start(job)
   return pid
 end
 
-function jobs.new_spec(hub)
+---@param kind? string  a child of another kind than "job" is left alone by the other actions
+function jobs.new_spec(hub, kind)
   local job = {
-    id = ("%s:job%d.%d"):format(hub.id, program.number, math.floor(process.now() * 1e6)),
+    id = ("%s:%s%d.%d"):format(hub.id, kind or "job", program.number, math.floor(process.now() * 1e6)),
     restart = pick("permanent", "transient", "temporary"),
     is_server = draw.chance(0.6), traps = draw.chance(0.5), closing = pick(0, 20, 300), count = 0,
   }

@@ -66,10 +66,45 @@ static void a_stop_of_another_id_excuses_no_existing_child(void **state) {
   hs_free(s);
 }
 
+static const hs_kid *only_kid(hs *s) {
+  assert_int_equal(s->running, 1);
+  int i = 0;
+  while (ph_list_empty(&s->n[i].kids)) i++;
+  return PH_FIRST(hs_kid, &s->n[i].kids, list);
+}
+
+static void count(void *ctx, hs_kid *k, ph_msg *m) {
+  (void)ctx;
+  k->heard += hs_number_of(m);
+}
+
+static void a_message_after_a_stop_goes_to_the_next_child(void **state) {
+  (void)state;
+  hs *s = hs_world(5, 3);
+  s->hooks.message = count;
+  for (int node = 0; node < 3; node++) {
+    hs_op stop, start;
+    hs_start_all(s, node, 0, 1, "ok");
+    hs_cast(s, node, 0, 1);
+    assert_int_equal(hs_stop(s, node, &stop, 0, 1), 0);
+    assert_int_equal(hs_start(s, node, &start, 0, 1, "ok", "permanent"), 0);
+    hs_cast(s, node, 0, 2);
+    finish(s, &stop, 0);
+    finish(s, &start, 0);
+    hs_rest(s, 1);
+    hs_ms(s, 100);
+    assert_int_equal(only_kid(s)->heard, 2);
+    hs_stop_all(s, node, 0, 1);
+    hs_rest(s, 0);
+  }
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_start_follows_the_last_stop_of_a_batch),
       cmocka_unit_test(a_stop_follows_the_last_start_of_a_batch_after_a_stop),
+      cmocka_unit_test(a_message_after_a_stop_goes_to_the_next_child),
       cmocka_unit_test(the_first_of_two_starts_wins),
       cmocka_unit_test(a_stop_of_another_id_excuses_no_existing_child),
   };

@@ -1,0 +1,75 @@
+/* A message that follows a stop of this node is for the next child of that id.
+ *
+ * It waits apart from the earlier messages, until the stop has taken effect or has failed, and
+ * those have their answer. Then it is routed as if it had just been sent.
+ *
+ * A child with exactly_once needs its messages to finish its work after a stop, and passes the
+ * others on to its successor (lua/phub/once/delivery/succession.lua). */
+#include "hub/internal.h"
+
+/* The next start may be in the registry before the stopped instance's node has reported. */
+static bool lists_stopped_instance(const ph_hub *h, const ph_row *r) {
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->state == PH_FACT_RUNNING && ph__is_ended(h, f->num)) return true;
+  return false;
+}
+
+bool ph__awaits_own_stop(ph_hub *h, const char *id, size_t n) {
+  if (h->mail.own_stops == 0 || PH_BROKEN(AFTER_STOP)) return false;
+  const ph_row *r = ph_hub_find(h, id, n);
+  if (r && r->live->spec->exactly_once) return false;
+  return h->mail.is_stopping(h, id, n) || (r && lists_stopped_instance(h, r));
+}
+
+void ph__after_stop_add(ph_hub *h, ph_pending *p, ph_route *r) {
+  ph_mail *x = ph__mail_of(r);
+  if (x) x->start = 0;
+  if (x) x->next_op = h->requests.op_count;
+  ph_list_push(&p->after_stop, &r->list);
+  ph__pending_look(h, p);
+}
+
+void ph__after_stop_done(ph_hub *h, const char *id, size_t n, uint64_t op) {
+  ph_pending *p = ph__pending_find(h, id, n);
+  if (p && p->after_last_stop <= op) p->after_last_stop = op + 1;
+}
+
+/* A caller still waits, so its call may count as later than that stop. */
+static void drop_stopped_mail(ph_pending *p) {
+  PH_EACH_SAFE(ph_route, r, &p->after_stop, list) {
+    const ph_mail *x = ph__mail_of(r);
+    if (!x || x->next_op >= p->after_last_stop) continue;
+    ph_timer_stop(&p->hub->sys->timers, &r->timer);
+    ph_list_remove(&r->list);
+    r->done(r, PH_ENOCHILD, 0);
+  }
+}
+
+/* Nothing that was learned about the stopped child holds for the next one. */
+static void forget_child(ph_hub *h, ph_pending *p) {
+  ph__fence_end(&p->barrier);
+  ph__origin_end(h, &p->previous);
+  p->question = ph__question(h);
+  p->inquiry = PH_UNASKED;
+  p->since = ph_now(h->env);
+  p->lived = p->stopped = p->starts = false;
+  p->tries = 0;
+}
+
+bool ph__after_stop_admit(ph_hub *h, ph_pending *p) {
+  if (ph_list_empty(&p->after_stop) || ph__pending_has_routable(p)) return true;
+  if (p->answering) return false;
+  if (ph__awaits_own_stop(h, p->id, p->id_len)) {
+    p->inquiry = PH_AWAITS_OWN_REQUEST;
+    return false;
+  }
+  drop_stopped_mail(p);
+  if (ph_list_empty(&p->after_stop)) {
+    ph__pending_check(h, p);
+    return false;
+  }
+  forget_child(h, p);
+  PH_EACH(const ph_route, r, &p->after_stop, list) p->has_probes |= r->probes;
+  ph_list_move(&p->routes, &p->after_stop);
+  return true;
+}
