@@ -327,9 +327,17 @@ bool ph__is_fenced(const ph_child *c) {
   return s && s->was_open && s->handle.state == PH_HANDLE_FENCED;
 }
 
+/* No other node runs the child while this one holds its row, so the end needs no quorum. */
+static bool ends_without_quorum(const ph_saver *s) {
+  const ph_handle *handle = &s->handle;
+  bool is_held = handle->backend->excludes && handle->state == PH_HANDLE_OPEN;
+  return s->ends && is_held && !handle->blocked && !PH_BROKEN(HELD_END);
+}
+
 bool ph__saved_lingers(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
-  if (is_closed(s) || h->life.stage == PH_ENDS || ph__partitioned(&h->self)) return false;
+  if (is_closed(s) || h->life.stage == PH_ENDS) return false;
+  if (ph__partitioned(&h->self) && !ends_without_quorum(s)) return false;
   ph_handle *handle = &s->handle;
   if (handle->state == PH_HANDLE_DELETED) return !ph__is_ended(h, handle->num);
   if (handle->state > PH_HANDLE_OPEN || ph__has_rival(h, c->row)) return false;

@@ -1,4 +1,4 @@
-/* Exits that must not end a child for good. spec/core/sim/endings.c has those during moves. */
+/* Which exits end a child for good. spec/core/sim/endings.c has those during moves. */
 #include "hub/test/hubsim.h"
 
 static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **state) {
@@ -25,9 +25,36 @@ static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **s
   hs_free(s);
 }
 
+static void an_end_in_a_database_counts_although_the_quorum_is_lost(void **state) {
+  (void)state;
+  hs *s = hs_new(2);
+  hs_op op;
+  hs_database(s, 2);
+  hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
+  hs_form(s, 2);
+  assert_int_equal(hs_start(s, 0, &op, 0, 1, "hung", "temporary"), 0);
+  hs_op_wait(s, &op, 10000);
+  hs_op_end(&op);
+  int home = s->live[0][0] ? 0 : 1;
+  hs_ms(s, 1000);
+  ph_hub *h = s->n[home].hub;
+  hs_kid *k = PH_FIRST(hs_kid, &s->n[home].kids, list);
+  ph__instance_ending(ph_child_of(k->proc), ph_reason_get(h->sys, PH_REASON_NORMAL), false);
+  hs_leave(s, 1 - home); /* the child is killed during its `terminate` */
+  hs_ms(s, 10000);
+  assert_true(ph__partitioned(&h->self));
+  assert_int_equal(s->running, 0);
+  hs_join(s, hs_add_alone(s), home);
+  hs_ms(s, 30000);
+  assert_false(ph__partitioned(&h->self));
+  assert_int_equal(s->starts[0], 1);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_instance_obeys_although_it_leaves_a_second_signal_unread),
+      cmocka_unit_test(an_end_in_a_database_counts_although_the_quorum_is_lost),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
