@@ -15,6 +15,7 @@ local function setup(steps, quorum)
     state.sum = state.sum + amount
     return state.sum
   end
+  function tally.handle_info() end
   package.loaded.tally = tally
 
   local function map(children, fn)
@@ -43,6 +44,15 @@ local function setup(steps, quorum)
     start_children = function(hub, children) hub:start_children(specs(children)) end,
     start_child = function(hub, children)
       for _, spec in ipairs(specs(children)) do hub:start_child(spec, { check_existing = false }) end
+    end,
+    call = function(hub, children)
+      for _, spec in ipairs(specs(children)) do assert(hub:call(spec, 0)) end
+    end,
+    send = function(hub, children)
+      for _, spec in ipairs(specs(children)) do assert(hub:send(spec, "ignored")) end
+    end,
+    restart = function(hub, children)
+      for _, id in ipairs(ids(children)) do note(hub:restart_child(id)) end
     end,
     worker = function(hub, children, node) process.spawn(redist, hub.hub_id, node, children) end,
     ask_again = function(hub) hub:ask_again() end,
@@ -104,6 +114,7 @@ describe("a migration strategy", function()
     "terminate raise", "terminate exit", "start", "start raise", "start exit", "terminate pairs", "swap_pairs",
     "terminate bad_option", "terminate bad_node", "terminate only_ids", "terminate only_specs",
     "terminate init_children", "terminate start_children", "terminate start_child", "terminate worker pause",
+    "terminate call", "terminate send",
   } do
     it(("moves the children with their states by the steps '%s'"):format(steps), function()
       local cluster <close> = new_cluster(steps)
@@ -116,6 +127,16 @@ describe("a migration strategy", function()
       assert.equal(CHILDREN, cluster[2]:run(total))
     end)
   end
+
+  it("moves and restarts a child that it has ended and then restarts", function()
+    local cluster <close> = new_cluster "terminate restart"
+    cluster:add()
+    cluster:sleep(5000)
+    local results = cluster[1]:run(read, "results")
+    for _, result in ipairs(results) do assert.is_true(result) end
+    assert.equal(#results, cluster[2]:run(count, "local"))
+    assert.equal(CHILDREN - #results, cluster[2]:run(total))
+  end)
 
   it("loses no child if its start meets a partition that ends before the method does", function()
     local cluster <close> = new_cluster("terminate wait start wait wait", 3, 3)

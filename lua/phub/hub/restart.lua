@@ -1,6 +1,7 @@
 -- Restarts on demand, for phub/hub/functions.lua. Each node that has an instance of the child is asked in turn to
 -- restart it (core/hub/requests/restart.c), so replicas are never all down at once.
 local core = require "phub.core"
+local departures = require "phub.strategy.departures"
 local existence = require "phub.hub.existence"
 local monitors = require "phub.peer.monitors"
 local rows = require "phub.hub.rows"
@@ -169,6 +170,7 @@ function restart.restart_child(hub, child, options)
   core.check_wait()
   local hub_id = type(hub) == "string" and hub or hub.hub_id
   local deadline = core.now() + (options and rawget(options, "timeout") or TIMEOUT_MS)
+  departures.note_need(hub_id, id)
   if core.child_lookup(hub_id, id) then -- waits for a stop that this node has requested
     core.child_exists(hub_id, id, math.max(deadline - core.now(), 0))
   end

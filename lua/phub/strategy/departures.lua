@@ -94,6 +94,7 @@ end
 -- is asked moves: its messages wait meanwhile, and its state goes along if the strategy says so.
 --
 -- A child is stopped only if the method has ended it, has returned normally, and has not even tried to start it.
+-- A message with a spec and a restart count as such a try.
 -- Every other child that the method has ended or has tried to start moves when the method ends.
 
 ---@class phub.migration_under_way
@@ -161,6 +162,21 @@ function departures.note_start(hub, children)
       if migration == mine and not id then migration.has_unreadable_start = true end
     end
   end
+end
+
+--- Notes that a message with a spec, or a restart, needs the child. That only concerns one that a method has ended.
+---@param hub phub.hub_or_id
+---@param id string
+function departures.note_need(hub, id)
+  local hub_id = type(hub) == "string" and hub or hub.hub_id
+  for _, migration in pairs(under_way) do
+    if migration.hub == hub_id and migration.parted[id] then begin(migration, id) end
+  end
+end
+
+local function watch(hub, children, needed_id)
+  if needed_id then return departures.note_need(hub, needed_id) end
+  departures.note_start(hub, children)
 end
 
 --- True if the strategy has got all of these children.
@@ -297,7 +313,7 @@ function departures.new(strategy, synchronization)
     local migration = { hub = hub.hub_id, handover = strategy.handover == true, given = {}, begins = {}, parted = {} }
     for _, id in ipairs(ids) do migration.given[id] = true end
     under_way[core.self()] = migration
-    core.watch_starts(departures.note_start)
+    core.watch_starts(watch)
     local _ <close> = setmetatable({}, { __close = function()
       under_way[core.self()] = nil
       if not next(under_way) then core.watch_starts(nil) end

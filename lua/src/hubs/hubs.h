@@ -98,6 +98,7 @@ extern const luaL_Reg lph_op_functions[];
 void lph_op_open(lua_State *L);
 /* (hub, spec, options) -> what ph_hub_need takes, as a light userdata; or as start_child refuses */
 int lph_op_need(lua_State *L);
+void lph_op_note_need(lua_State *L, int hub, int id); /* for watch_starts; these are indices */
 int lph_op_respec(lua_State *L); /* the same for an existing child, which needs no child_mapping */
 
 /* ---- result.c */

@@ -225,7 +225,8 @@ static int take_spec(lua_State *L, const lph_hub *hub) {
   if (lua_rawget(L, A_SPEC) != LUA_TNIL && lua_toboolean(L, -1) && hub->h)
     ph_hub_expect_durable(hub->h, lua_tostring(L, A_ID), lua_rawlen(L, A_ID));
   lua_pop(L, 1);
-  return 0;
+  lph_op_note_need(L, A_HUB, A_ID);
+  return hub->h ? 0 : lph_no_hub(L);
 }
 
 /* Completes the stack: 0, or 2 with nil, err pushed. */

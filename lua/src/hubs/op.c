@@ -452,18 +452,30 @@ static int read_one_spec(lua_State *L, call *c, size_t i) {
 static const char watcher_key;
 
 /* watch_starts(fn or nil): fn(hub, specs) hears of each start_child and start_children, whatever
- * becomes of the request. See departures.note_start. */
+ * becomes of the request. fn(hub, nil, id) hears of each message with a spec. See departures.lua.
+ */
 static int watch_starts(lua_State *L) {
   lua_settop(L, 1);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &watcher_key);
   return 0;
 }
 
+static bool push_watcher(lua_State *L) {
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &watcher_key) == LUA_TFUNCTION) return true;
+  lua_pop(L, 1);
+  return false;
+}
+
+void lph_op_note_need(lua_State *L, int hub, int id) {
+  if (!push_watcher(L)) return;
+  lua_pushvalue(L, hub);
+  lua_pushnil(L);
+  lua_pushvalue(L, id);
+  lua_call(L, 3, 0);
+}
+
 static void tell_watcher(lua_State *L, form what) {
-  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &watcher_key) != LUA_TFUNCTION) {
-    lua_pop(L, 1);
-    return;
-  }
+  if (!push_watcher(L)) return;
   lua_pushvalue(L, A_HUB);
   if (what == ONE_START) lua_createtable(L, 1, 0);
   lua_pushvalue(L, A_WHAT);

@@ -63,10 +63,18 @@ function STEPS.give_up(_, children)
   end
 end
 
+-- A message with a spec would rightly start a job again that has ended meanwhile.
+function STEPS.need(hub, children, node)
+  for _, child in ipairs(children) do
+    local may_end = child.spec.id:find ":job" or child.spec.id:find ":replaced"
+    if may_end then STEPS.start(hub, { child }, node) else hub:send(child.spec, { "ignored" }) end
+  end
+end
+
 local WORKING = { "swap", "wait swap act", "terminate start", "start terminate", "terminate wait start wait act",
   "start wait terminate" }
 local FAILING = { "", "fail", "start", "wait fail", "terminate fail", "terminate wait fail", "start fail",
-  "terminate start fail", "terminate give_up" }
+  "terminate start fail", "terminate give_up", "terminate need" }
 
 local function handle_migration(self, hub, children, node)
   local steps = program.is_calm and "swap" or draw.one(fails(self.options) and FAILING or WORKING)
