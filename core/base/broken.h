@@ -253,6 +253,10 @@
     "a message for the next child of that id is lost") \
   X(HELD_END, "a node without a quorum releases the row of a child that has ended", \
     "a finished job runs again") \
+  X(KILLED_HUB, "a child that was starting when its hub was killed ends of its own accord", \
+    "a temporary child is gone, although it has only obeyed") \
+  X(ROLLBACK_TIME, "a rollback has only the time limit of the starts", \
+    "a start fails while the children of its rollback still run") \
   X(REQUEST_ORDER, "a request may begin before an earlier one for its id", \
     "a child that was stopped and started again is gone") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \

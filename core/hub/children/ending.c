@@ -63,7 +63,8 @@ int ph__instance_signal(ph_child *c, ph_bytes *reason) {
 
 /* A process whose start function has yet to return gets the signal through its link. */
 void ph__instance_loses_parent(ph_child *c, ph_bytes *reason) {
-  if (c->state == PH_CH_STARTING && !c->proc) enter(c, PH_INSTANCE_DISMISSED);
+  bool is_starting = c->state == PH_CH_STARTING && !c->proc;
+  if (is_starting && !PH_BROKEN(KILLED_HUB)) enter(c, PH_INSTANCE_DISMISSED);
   if (!c->proc || !c->proc->tied) return;
   ph_msg **at = begin_signal(c);
   ph_parent_ended(c->proc, reason);

@@ -249,6 +249,7 @@ static bool rollback(ph_op *op) {
     return false;
   }
   ph_op_options o = {.timeout = ms_left(op), .await_timeout = ms_left(op)};
+  if (PH_BROKEN(ROLLBACK_TIME)) o.timeout = op->opt.timeout;
   ph_op *undo = ph_op_new(h, PH_OP_STOP, n);
   int err = undo ? 0 : PH_ENOMEM;
   if (undo) undo->undoes = op;

@@ -26,6 +26,7 @@
 #define ROUTE    "core/hub/mail/test/test_route"
 #define MOVE     "core/hub/moves/test/test_move"
 #define IN_ORDER "core/hub/requests/test/test_in_order"
+#define ROLLBACK "core/hub/requests/test/test_rollback"
 #define NO_PLACE "core/hub/placement/test/test_no_place"
 #define ENDING   "core/hub/children/test/test_ending"
 #define WIRE     "core/hub/registry/test/test_wire"
@@ -88,6 +89,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_GUIDED_DRAINED] = TEST(NO_PLACE, a_guided_child_starts_on_its_drained_node),
     [PH_BREAK_AFTER_STOP] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),
     [PH_BREAK_HELD_END] = TEST(ENDING, an_end_in_a_database_counts_although_the_quorum_is_lost),
+    [PH_BREAK_KILLED_HUB] = TEST(ENDING, a_child_obeys_a_hub_that_was_killed_during_its_start),
+    [PH_BREAK_ROLLBACK_TIME] = TEST(ROLLBACK, it_takes_the_time_it_has),
     [PH_BREAK_REQUEST_ORDER] = TEST(IN_ORDER, a_start_follows_the_last_stop_of_a_batch),
     [PH_BREAK_EQUAL] = HISTORIES(0, 50),
     [PH_BREAK_MARK] = HISTORIES(SIM_DURABLE | SIM_SLEEP | SIM_CRASHES | SIM_LEAVES, 50),

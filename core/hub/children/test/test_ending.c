@@ -25,6 +25,23 @@ static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **s
   hs_free(s);
 }
 
+static void a_child_obeys_a_hub_that_was_killed_during_its_start(void **state) {
+  (void)state;
+  hs *s = hs_world(3, 1);
+  hs_op op;
+  ph_hub *h = s->n[0].hub;
+  assert_int_equal(hs_start(s, 0, &op, 0, 1, "slow", "temporary"), 0);
+  hs_ms(s, s->slow_start_ms / 2);
+  ph_exit(h->proc, ph_reason_get(h->sys, PH_REASON_KILLED));
+  hs_op_wait(s, &op, 5000);
+  hs_op_end(&op);
+  hs_kid *k = PH_FIRST(hs_kid, &s->n[0].kids, list);
+  ph_exit(k->proc, ph_reason_get(h->sys, PH_REASON_NORMAL));
+  hs_ms(s, 10000);
+  assert_int_equal(s->running, 1);
+  hs_free(s);
+}
+
 static void an_end_in_a_database_counts_although_the_quorum_is_lost(void **state) {
   (void)state;
   hs *s = hs_new(2);
@@ -54,6 +71,7 @@ static void an_end_in_a_database_counts_although_the_quorum_is_lost(void **state
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_instance_obeys_although_it_leaves_a_second_signal_unread),
+      cmocka_unit_test(a_child_obeys_a_hub_that_was_killed_during_its_start),
       cmocka_unit_test(an_end_in_a_database_counts_although_the_quorum_is_lost),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
