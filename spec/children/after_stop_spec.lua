@@ -3,6 +3,7 @@ local testing = require "phub.testing"
 local phub = require "phub"
 
 local OBSERVER = 4
+local IDS = 4 -- for each case, so that its arbiter and its home vary
 
 local function setup(storage)
   local list = {}
@@ -36,7 +37,7 @@ local function play(id, words)
     if word == "call+spec" then assert(phub.call("h", spec, step)) end
     if word == "restart" then assert(phub.restart_child("h", list.spec(id, "restarted"))) end
   end
-  phub.process.sleep(3000)
+  phub.process.sleep(1000)
   local reply, err = phub.call("h", id, "end")
   return reply or err.code
 end
@@ -53,7 +54,7 @@ local EXPECTED = {
 }
 
 local function new_cluster(has_database)
-  local cluster = testing.cluster { nodes = 0, timeout = 200000 }
+  local cluster = testing.cluster { nodes = 0, timeout = 200000, delays = { network = 10 } }
   for _ = 1, OBSERVER do cluster:add():run(setup, has_database and "postgresql://simulated/test" or nil) end
   cluster:settle()
   return cluster
@@ -66,8 +67,10 @@ for _, has_database in ipairs { false, true } do
         local cluster <close> = new_cluster(has_database)
         for node = 1, OBSERVER do
           for _, case in ipairs(EXPECTED) do
-            local id = ("%s %d %s"):format(kind, node, case[1])
-            assert.equal(case[2], cluster[node]:run(play, id, case[1]), id)
+            for i = 1, IDS do
+              local id = ("%s %d %s %d"):format(kind, node, case[1], i)
+              assert.equal(case[2], cluster[node]:run(play, id, case[1]), id)
+            end
           end
         end
       end)

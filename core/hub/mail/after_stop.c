@@ -16,8 +16,8 @@ static bool lists_stopped_instance(const ph_hub *h, const ph_row *r) {
 
 bool ph__awaits_own_stop(ph_hub *h, const char *id, size_t n) {
   if (h->mail.own_stops == 0 || PH_BROKEN(AFTER_STOP)) return false;
-  const ph_row *r = ph_hub_find(h, id, n);
-  if (r && r->live->spec->exactly_once) return false;
+  const ph_row *r = ph__row_find(h, id, n);
+  if (r && r->live && r->live->spec->exactly_once) return false;
   return h->mail.is_stopping(h, id, n) || (r && lists_stopped_instance(h, r));
 }
 
