@@ -416,6 +416,8 @@ int ph_hub_restart_as(ph_op *op, const char **why) PH_MUST_CHECK;
  * others wait for it already, or only its arbiter knows whether there is such a child. Also
  * PH_ENOCHILD, PH_ENOTALIVE. */
 int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) PH_MUST_CHECK;
+/* True if this node is stopping the child, so that a new message is for the next one. */
+bool ph_hub_awaits_stop(ph_hub *h, const char *id, size_t n);
 /* Sends a cast or an ordinary message to `pid`, as ph_hub_where has just said. pid = 0: the hub
  * keeps the message until the child runs. Those of one sender stay in order. Takes m over on
  * success. PH_EBUSY: no room on the way to pid (see ph_wait_room), or too many wait here;

@@ -76,6 +76,15 @@ for _, has_database in ipairs { false, true } do
       end)
     end
 
+    it("a cast after a stop is refused if its spec cannot start the next child", function()
+      local cluster <close> = new_cluster(has_database)
+      assert.equal("invalid_child_spec", cluster[1]:run(function()
+        assert(phub.call("h", package.loaded.list.spec("plain", "old"), "ready"))
+        assert(phub.stop_child("h", "plain"))
+        return select(2, phub.cast("h", { id = "plain" }, 1)).code
+      end))
+    end)
+
     it("restart_child waits for the starts and stops before it", function()
       local cluster <close> = new_cluster(has_database)
       for node = 1, OBSERVER do

@@ -14,7 +14,7 @@ static bool lists_stopped_instance(const ph_hub *h, const ph_row *r) {
   return false;
 }
 
-bool ph__awaits_own_stop(ph_hub *h, const char *id, size_t n) {
+bool ph_hub_awaits_stop(ph_hub *h, const char *id, size_t n) {
   if (h->mail.own_stops == 0 || PH_BROKEN(AFTER_STOP)) return false;
   const ph_row *r = ph__row_find(h, id, n);
   if (r && r->live && r->live->spec->exactly_once) return false;
@@ -59,7 +59,7 @@ static void forget_child(ph_hub *h, ph_pending *p) {
 bool ph__after_stop_admit(ph_hub *h, ph_pending *p) {
   if (ph_list_empty(&p->after_stop) || ph__pending_has_routable(p)) return true;
   if (p->answering) return false;
-  if (ph__awaits_own_stop(h, p->id, p->id_len)) {
+  if (ph_hub_awaits_stop(h, p->id, p->id_len)) {
     p->inquiry = PH_AWAITS_OWN_REQUEST;
     return false;
   }

@@ -141,7 +141,6 @@ void ph__drop_outdated(ph_hub *h, ph_pending *p, const ph_row *r);
 void ph__mail_stopped(const ph_hub *h, const ph_child *c, ph_proc *p);
 
 /* ---- after_stop.c */
-bool ph__awaits_own_stop(ph_hub *h, const char *id, size_t n); /* true: new messages must wait */
 void ph__after_stop_add(ph_hub *h, ph_pending *p, ph_route *r);
 /* The stop of the operation with this order has taken effect. It ends the messages before it. */
 void ph__after_stop_done(ph_hub *h, const char *id, size_t n, uint64_t op);

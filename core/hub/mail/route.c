@@ -265,7 +265,7 @@ int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) {
                                   : PH_EAGAIN;      /* a strategy sends: nothing may change now */
   if (ph__pending_find(h, id, len)) return later;   /* others wait before */
   if (ph_seal_is_set(&h->node->seal)) return later; /* what others have said is yet to be read */
-  if (h->mail.own_stops && ph__awaits_own_stop(h, id, len)) return later;
+  if (h->mail.own_stops && ph_hub_awaits_stop(h, id, len)) return later;
   const ph_row *row = ph__row_find(h, id, len);
   if (row && !row->live) row = NULL;
   *pid = ph__reader(h, row);
@@ -279,7 +279,7 @@ int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) {
 
 /* The answer to a probe; PH_EAGAIN: it takes the arbiter, or the result of a request. */
 static int probe_here(ph_hub *h, const char *id, size_t len) {
-  if (ph__awaits_own_stop(h, id, len)) return PH_EAGAIN;
+  if (ph_hub_awaits_stop(h, id, len)) return PH_EAGAIN;
   if (ph_hub_find(h, id, len)) return 0;
   if (h->mail.is_starting(h, id, len)) return PH_EAGAIN;
   if (ph__trusts_own_registry(h)) return PH_ENOCHILD;
@@ -305,7 +305,7 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
   if (err != PH_EAGAIN && (err || *pid != dead)) return err;
   ph_pending *p = ph__pending_find(h, id, len);
   const ph_row *known = ph_hub_find(h, id, len);
-  bool follows_stop = (p && !ph_list_empty(&p->after_stop)) || ph__awaits_own_stop(h, id, len);
+  bool follows_stop = (p && !ph_list_empty(&p->after_stop)) || ph_hub_awaits_stop(h, id, len);
   if (known && !follows_stop && ph__is_known_ruined(known)) return PH_ERUINED;
   /* the child may have been started since its arbiter was asked */
   bool has_asked = p && (p->inquiry >= PH_ASKS_ARBITER || p->answering);

@@ -124,6 +124,11 @@ static int read_spec(lua_State *L, const lph_hub *hub, ph_op **out) {
   return lph_no_hub(L);
 }
 
+/* True if a new message is for a child that exists, and so needs no spec. */
+static bool has_receiver(const lph_hub *hub, const char *id, size_t n) {
+  return hub->h && ph_hub_find(hub->h, id, n) && !ph_hub_awaits_stop(hub->h, id, n);
+}
+
 static int probe_routed(lua_State *L, int status, lua_KContext k);
 
 /* Waits until the route is known, then k goes on with the `waiting` at A_ROUTE. The message is
@@ -140,7 +145,7 @@ static int route_wait(lua_State *L, lph_ctx *ctx, lph_hub *hub, ph_pid dead, uin
   int err = lph_copy(ctx, L, A_MSG, path, sizeof path);
   if (err) return lph_error(L, err, "%s", path);
   lua_replace(L, A_MSG);
-  if (has_spec(L) && !ph_hub_find(hub->h, id, n)) {
+  if (has_spec(L) && !has_receiver(hub, id, n)) {
     int refused = read_spec(L, hub, &w->start);
     if (refused) return refused;
   }
@@ -624,7 +629,7 @@ static int post_route(lua_State *L, lph_ctx *ctx, lph_hub *hub, uint64_t due) {
   bool is_known = !pid && ph_hub_find(hub->h, id, n);
   if (has_spec(L) && (surely || is_known)) { /* the hub keeps it, and the child may be stopped */
     int refused = read_spec(L, hub, &start);
-    if (refused && (!is_known || !hub->h)) return refused;
+    if (refused && !(is_known && has_receiver(hub, id, n))) return refused;
     lua_pop(L, refused);
   }
   ph_class cls = (ph_class)lua_tointeger(L, A_CLASS);
