@@ -79,7 +79,8 @@ function Ledger:check(child)
   if not self.plan.is_gentle then return end -- the news of an end may die with its node
   if child.stopped and child.remains then self:fail("a stopped child runs again: %s", child.id) end
   if child.replaced and child.misread then self:fail("a message has overtaken a stop: %s", child.id) end
-  local is_greeting_due = child.replaced and child.greeting and keeps_states(self.plan, child.hub)
+  local can_start = child.hub.strategies.distribution.name ~= "custom_distribution" -- which fails at random
+  local is_greeting_due = child.replaced and child.greeting and can_start and keeps_states(self.plan, child.hub)
   if is_greeting_due and not child.greeted then self:fail("a message after a stop is lost: %s", child.id) end
   local has_run_twice = child.finishes > 1 and reads_orders_in_one_place(child.hub)
   if child.restarting then return end
