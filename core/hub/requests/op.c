@@ -372,13 +372,6 @@ static void over(ph_op *op, int err) {
   work(op);
 }
 
-/* Has every member been sent all rows, on links that have lost nothing since? */
-static bool all_sent(const ph_hub *h) {
-  PH_EACH(const ph_member, m, &h->members.all, all)
-    if (m->phase == PH_INCLUDED && !m->ready) return false;
-  return !h->turns.lossy;
-}
-
 /* Its time is over, and no second holder has answered: its answers go out without one. */
 static void answer_alone(ph_op *op) {
   const ph_hub *h = op->hub;
@@ -406,7 +399,7 @@ static void op_timer(ph_timer *t) {
   else if (op->due < due)
     due = op->due;
   (void)!ph_timer_start(&h->sys->timers, t, due); /* it has just fired: there is room */
-  if (late && ph__fence_waits(&op->fence) && all_sent(h))
+  if (late && ph__fence_waits(&op->fence) && !h->turns.lossy)
     answer_alone(op);
   else if (!op->over && !is_repeating)
     again(op);

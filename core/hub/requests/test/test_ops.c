@@ -187,6 +187,22 @@ static void a_busy_node_holds_up_no_answer(void **state) {
   }
 }
 
+static void a_node_whose_link_was_reset_holds_up_no_answer(void **state) {
+  (void)state;
+  hs *s = world(8, 2);
+  hs_op o;
+  hs_options.timeout = 800;
+  hs_away(s, 1, 20000);
+  ph_memnet_break(s->net, s->n[0].host, s->n[1].host);
+  hs_ms(s, 100);
+  assert_int_equal(s->n[0].hub->members.others, 1);
+  assert_int_equal(hs_start(s, 0, &o, 0, 30, "ok", "permanent"), 0);
+  hs_op_wait(s, &o, 1150);
+  hs_op_end(&o);
+  hs_options.timeout = 10000;
+  end(s);
+}
+
 /* deaf children take 5 s to end */
 static void a_leaver_takes_no_longer_than_it_may(void **state) {
   (void)state;
@@ -409,6 +425,7 @@ int main(void) {
       cmocka_unit_test(a_long_operation_on_a_busy_node_times_out),
       cmocka_unit_test(a_leaver_ends_its_operations),
       cmocka_unit_test(a_busy_node_holds_up_no_answer),
+      cmocka_unit_test(a_node_whose_link_was_reset_holds_up_no_answer),
       cmocka_unit_test(a_leaver_takes_no_longer_than_it_may),
       cmocka_unit_test(operations_outlive_their_hub),
       cmocka_unit_test(a_failed_start_is_repeated_once_its_requester_has_ended),
