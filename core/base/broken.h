@@ -251,6 +251,10 @@
   X(GUIDED_DRAINED, "a guided child does not start on a drained node", "a child does not start") \
   X(AFTER_STOP, "a message may go to a child that its node has asked to stop", \
     "a message for the next child of that id is lost") \
+  X(ENDED_READER, "a message may go to an instance whose start is known to have ended", \
+    "a message for the next child of that id is lost") \
+  X(END_ON_ARRIVAL, "a child that ends right after its move does not release its old node", \
+    "a finished job runs again") \
   X(HELD_END, "a node without a quorum releases the row of a child that has ended", \
     "a finished job runs again") \
   X(KILLED_HUB, "a child that was starting when its hub was killed ends of its own accord", \

@@ -8,7 +8,10 @@ local IDS = 4 -- for each case, so that its arbiter and its home vary
 local function setup(storage)
   local list = {}
   function list.start(first) return phub.gen_server.start_link(list, first) end
-  function list.init(first) return { first } end
+  function list.init(first)
+    if first == "hangs" then phub.process.sleep(math.huge) end
+    return { first }
+  end
   function list.handle_cast(items, item) table.insert(items, item) end
   function list.handle_call(items, item)
     table.insert(items, item)
@@ -49,6 +52,7 @@ local EXPECTED = {
   { "cast+spec stop", "no_child" },
   { "cast+spec stop cast+spec cast+spec cast", "new 3 4 5 end" },
   { "stop start cast", "new 3 end" },
+  { "stop start stop start cast", "new 5 end" },
   { "stop cast+spec stop", "no_child" },
   { "stop cast+spec stop cast+spec", "new 4 end" },
 }
@@ -82,6 +86,20 @@ for _, has_database in ipairs { false, true } do
         assert(phub.call("h", package.loaded.list.spec("plain", "old"), "ready"))
         assert(phub.stop_child("h", "plain"))
         return select(2, phub.cast("h", { id = "plain" }, 1)).code
+      end))
+    end)
+
+    it("restart_child after a stop can correct the next child, while an earlier cast still waits", function()
+      local cluster <close> = new_cluster(has_database)
+      assert.equal("fixed end", cluster[1]:run(function()
+        local list = package.loaded.list
+        assert(phub.call("h", list.spec("plain", "old"), "ready"))
+        assert(phub.restart_child("h", list.spec("plain", "hangs"), { timeout = 500 }) == nil)
+        assert(phub.cast("h", "plain", "early"))
+        assert(phub.stop_child("h", "plain"))
+        assert(phub.start_child("h", list.spec("plain", "hangs")))
+        assert(phub.restart_child("h", list.spec("plain", "fixed"), { timeout = 5000 }))
+        return phub.call("h", "plain", "end")
       end))
     end)
 

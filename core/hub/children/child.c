@@ -58,10 +58,17 @@ static int timer_start(ph_child *c, uint64_t ms) {
   return t ? ph_timer_start(&c->hub->sys->timers, &t->timer, ph_due(c->hub->env, ms)) : PH_ENOMEM;
 }
 
+/* True if the child has run here, and its old node has yet to hear of that. Until then, that node
+ * keeps its instance and its claim. */
+static bool owes_answer(const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  return m && m->step == PH_AWAITS_ACKS && !PH_BROKEN(END_ON_ARRIVAL);
+}
+
 static void commit_first(ph_hub *h, ph_child *c) {
   if (c->state == PH_CH_COMMITTING) return;
   ph_timer_stop(&h->sys->timers, &c->extra->timer);
-  if (c->extra->move) ph__move_end(h, c->extra->move);
+  if (c->extra->move && !owes_answer(c)) ph__move_end(h, c->extra->move);
   c->report = false;
   ph__child_becomes(c, PH_CH_COMMITTING);
 }
@@ -368,14 +375,16 @@ void ph__children_mend(ph_hub *h) {
 /* ---- Answers of start functions */
 
 /* It has no process, or none any more. What its last instance has not read goes back before the
- * child ends. */
+ * child ends. A new spec is stored first, or the next claim would restore the old one. */
 static void given_up(ph_hub *h, ph_child *c) {
   ph__child_then(c, PH_THEN_OPEN);
   bool may_have_mail = c->ran && h->placement.copies == 1 && !ph__partitioned(&h->self);
+  const ph_saver *s = ph__saver_of(c);
+  bool stores_spec = s && s->respecs && !ph__partitioned(&h->self);
   const ph_move *m = ph__move_of(c);
   if (m && m->install_due)
     ph__child_failed(h, c); /* another node may accept the state */
-  else if (may_have_mail || ph__holds_only_state(m))
+  else if (may_have_mail || stores_spec || ph__holds_only_state(m))
     ph__child_waits(c);
   else
     gone(c);
@@ -782,7 +791,7 @@ void ph__child_stop(ph_hub *h, ph_child *c) {
     ph__child_then(c, PH_THEN_OPEN);
     c->dozes = false;
   }
-  if (c->extra) {
+  if (c->extra && c->state != PH_CH_COMMITTING) {
     ph__move_free(c->extra->move);
     c->extra->move = NULL;
   }

@@ -334,13 +334,21 @@ static bool ends_without_quorum(const ph_saver *s) {
   return s->ends && is_held && !handle->blocked && !PH_BROKEN(HELD_END);
 }
 
+/* An end is committed after the other nodes that stop the child, which do not know of it. */
+static bool yields_to_rival(const ph_hub *h, const ph_child *c) {
+  if (!ph__is_ending(c)) return ph__has_rival(h, c->row);
+  for (const ph_fact *f = c->row->facts; f; f = f->next)
+    if (f->owner != &h->self && f->state != PH_FACT_STOPPING) return true;
+  return false;
+}
+
 bool ph__saved_lingers(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (is_closed(s) || h->life.stage == PH_ENDS) return false;
   if (ph__partitioned(&h->self) && !ends_without_quorum(s)) return false;
   ph_handle *handle = &s->handle;
   if (handle->state == PH_HANDLE_DELETED) return !ph__is_ended(h, handle->num);
-  if (handle->state > PH_HANDLE_OPEN || ph__has_rival(h, c->row)) return false;
+  if (handle->state > PH_HANDLE_OPEN || yields_to_rival(h, c)) return false;
   if (handle->state == PH_HANDLE_OPENING && ph__is_ended(h, handle->num)) return false;
   if (handle->state == PH_HANDLE_OPEN && handle->committed < s->needed)
     handle->backend->hurry(handle);

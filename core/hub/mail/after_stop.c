@@ -1,24 +1,17 @@
 /* A message that follows a stop of this node is for the next child of that id.
  *
- * It waits apart from the earlier messages, until the stop has taken effect or has failed, and
- * those have their answer. Then it is routed as if it had just been sent.
+ * It waits apart from the earlier messages, until the stop has taken effect or has failed. Then it
+ * is routed as if it had just been sent.
  *
  * A child with exactly_once needs its messages to finish its work after a stop, and passes the
  * others on to its successor (lua/phub/once/delivery/succession.lua). */
 #include "hub/internal.h"
 
-/* The next start may be in the registry before the stopped instance's node has reported. */
-static bool lists_stopped_instance(const ph_hub *h, const ph_row *r) {
-  for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->state == PH_FACT_RUNNING && ph__is_ended(h, f->num)) return true;
-  return false;
-}
-
 bool ph_hub_awaits_stop(ph_hub *h, const char *id, size_t n) {
   if (h->mail.own_stops == 0 || PH_BROKEN(AFTER_STOP)) return false;
-  const ph_row *r = ph__row_find(h, id, n);
-  if (r && r->live && r->live->spec->exactly_once) return false;
-  return h->mail.is_stopping(h, id, n) || (r && lists_stopped_instance(h, r));
+  const ph_row *r = ph_hub_find(h, id, n);
+  if (r && r->live->spec->exactly_once) return false;
+  return h->mail.is_stopping(h, id, n);
 }
 
 void ph__after_stop_add(ph_hub *h, ph_pending *p, ph_route *r) {
@@ -56,20 +49,22 @@ static void forget_child(ph_hub *h, ph_pending *p) {
   p->tries = 0;
 }
 
+/* Earlier messages that find no child get their answer first, since they must not start one. */
 bool ph__after_stop_admit(ph_hub *h, ph_pending *p) {
-  if (ph_list_empty(&p->after_stop) || ph__pending_has_routable(p)) return true;
-  if (p->answering) return false;
+  if (ph_list_empty(&p->after_stop)) return true;
+  bool has_earlier = ph__pending_has_routable(p);
+  if (p->answering || (has_earlier && !ph_hub_find(h, p->id, p->id_len))) return has_earlier;
   if (ph_hub_awaits_stop(h, p->id, p->id_len)) {
-    p->inquiry = PH_AWAITS_OWN_REQUEST;
-    return false;
+    if (!has_earlier) p->inquiry = PH_AWAITS_OWN_REQUEST;
+    return has_earlier;
   }
   drop_stopped_mail(p);
-  if (ph_list_empty(&p->after_stop)) {
+  if (ph__pending_is_empty(p)) {
     ph__pending_check(h, p);
     return false;
   }
-  forget_child(h, p);
+  if (!has_earlier) forget_child(h, p);
   PH_EACH(const ph_route, r, &p->after_stop, list) p->has_probes |= r->probes;
-  ph_list_move(&p->routes, &p->after_stop);
+  ph_list_move(has_earlier ? &p->late : &p->routes, &p->after_stop);
   return true;
 }

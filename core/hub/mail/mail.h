@@ -169,7 +169,8 @@ bool ph__need_holds(const ph_pending *p, const ph_row *r);
 void ph__need_started(ph_hub *h, ph_pending *p, int err, ph_bytes *why);
 
 /* ---- route.c */
-/* The process that reads messages for this child, or 0. One that is being killed reads none. */
+/* The process that reads messages for this child, or 0. One that is being killed reads none,
+ * and nor does one whose start has ended. */
 ph_pid ph__reader(ph_hub *h, const ph_row *r);
 void ph__pending_end(ph_hub *h, ph_pending *p); /* answers all that wait: the hub ends */
 /* Fails what needs the child. A failed start proves nothing to the rest, which ask the arbiter. */

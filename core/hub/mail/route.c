@@ -150,8 +150,18 @@ static void await_own(ph_hub *h, ph_pending *p) {
     ph__pending_ask(h, p);
 }
 
+/* The next start may be in the registry before the stopped instance's node has reported its end. */
+static bool is_of_ended_start(const ph_hub *h, const ph_row *r, ph_pid pid) {
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    if (r->live && ph_number_eq(f->num, r->live->num)) continue;
+    if (f->owner->node->index == ph_id_node(pid)) return ph__is_ended(h, f->num);
+  }
+  return false;
+}
+
 ph_pid ph__reader(ph_hub *h, const ph_row *r) {
   ph_pid pid = r ? ph__row_reader(h, r) : 0;
+  if (pid && is_of_ended_start(h, r, pid) && !PH_BROKEN(ENDED_READER)) return 0;
   const ph_proc *p = pid && ph_id_node(pid) == PH_SELF ? ph_proc_find(h->sys, pid) : NULL;
   return p && p->killed ? 0 : pid;
 }

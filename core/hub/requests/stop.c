@@ -37,9 +37,9 @@ void ph_op_bind(ph_op *op, uint64_t tag) {
 
 /* ---- Results */
 
-/* A rollback ends only its own start, and so no message for a later child. */
+/* A rollback or a bound stop ends only one start, and so no message for a later child. */
 static void end_earlier_mail(ph_hub *h, const ph_req *q) {
-  if (!q->op->undoes) ph__after_stop_done(h, q->id, q->id_len, q->op->order);
+  if (!q->op->undoes && !q->tag) ph__after_stop_done(h, q->id, q->id_len, q->op->order);
 }
 
 static void finish(ph_hub *h, ph_req *q, int err) {

@@ -68,11 +68,39 @@ static void an_end_in_a_database_counts_although_the_quorum_is_lost(void **state
   hs_free(s);
 }
 
+enum { MOVER = 5 }; /* the id of a child that belongs on the second of two nodes */
+
+static bool runs_on_node_1(hs *s, void *arg) {
+  (void)arg;
+  const ph_row *r = hs_row(s, 1, MOVER);
+  return r && r->child && r->child->state == PH_CH_RUNNING;
+}
+
+static void a_child_that_ends_as_it_arrives_has_ended(void **state) {
+  (void)state;
+  hs *s = hs_new(4);
+  hs_op op;
+  hs_database(s, 4);
+  hs_strategy(s, PH_MIGRATION, "hot_swap handover=true");
+  hs_form(s, 1);
+  assert_int_equal(hs_start(s, 0, &op, MOVER, 1, "ok", "transient"), 0);
+  hs_op_wait(s, &op, 10000);
+  hs_op_end(&op);
+  hs_add(s);
+  assert_true(hs_until(s, runs_on_node_1, NULL, 10000));
+  assert_non_null(ph__move_of(hs_row(s, 1, MOVER)->child));
+  hs_kid_end(PH_FIRST(hs_kid, &s->n[1].kids, list), "normal");
+  hs_ms(s, 60000);
+  assert_int_equal(s->running, 0);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_instance_obeys_although_it_leaves_a_second_signal_unread),
       cmocka_unit_test(a_child_obeys_a_hub_that_was_killed_during_its_start),
       cmocka_unit_test(an_end_in_a_database_counts_although_the_quorum_is_lost),
+      cmocka_unit_test(a_child_that_ends_as_it_arrives_has_ended),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
