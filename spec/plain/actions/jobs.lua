@@ -8,6 +8,7 @@ local program = require "spec.plain.node.program"
 local report = require "spec.plain.report"
 
 local MOST_JOBS = 16
+local replacements_left = 6 -- on this node, since each leaves a child behind
 
 local function with_job(run)
   return function()
@@ -31,6 +32,8 @@ end
 
 -- Stops a child, and at once sends a message with the spec of its successor.
 local function replace(hub)
+  if replacements_left == 0 then return end
+  replacements_left = replacements_left - 1
   local spec = jobs.new_spec(hub, "replaced")
   local options = children.place(hub, { spec.id }, { awaitable = true })
   local start = calls.make("phub.start_children", nil, hub.id, { spec }, options)
