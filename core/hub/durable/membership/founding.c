@@ -224,10 +224,23 @@ void ph__founding_look(ph_hub *h) {
   if (may_found(h)) found(h, c->flags | others);
 }
 
+/* When the last wait for a `join` list ends. A member that hangs never announces that. */
+static uint64_t end_of_join_waits(const ph_hub *h) {
+  uint64_t end = 0;
+  if (h->durable.founding.flags & PH_AWAITS_JOIN) return PH_NEVER;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!p->member || p->member == &h->self || !(p->status.flags & PH_AWAITS_JOIN)) continue;
+    uint64_t own_end = ph_after(p->member->born, h->cfg.founding_timeout);
+    if (own_end > end) end = own_end;
+  }
+  return end ? end : PH_NEVER;
+}
+
 uint64_t ph__founding_delay(const ph_hub *h, uint64_t began) {
   const ph_founding *c = &h->durable.founding;
-  uint64_t now = ph_now(h->env), until = c->waits_until;
-  if (until == PH_NEVER) return now + PH_MS(DELAY_STEP_MS);
+  uint64_t now = ph_now(h->env);
+  uint64_t until = c->waits_until == PH_NEVER ? end_of_join_waits(h) : c->waits_until;
+  if (until > now) return now + PH_MS(DELAY_STEP_MS);
   return began < until && now < until + PH_MS(DELAY_AFTER_MS) ? until + PH_MS(DELAY_AFTER_MS) : 0;
 }
 
