@@ -255,6 +255,8 @@
     "a message for the next child of that id is lost") \
   X(END_ON_ARRIVAL, "a child that ends right after its move does not release its old node", \
     "a finished job runs again") \
+  X(END_ON_DEPARTURE, "the end of a child is dropped because it was arriving on another node", \
+    "a finished job runs again") \
   X(HELD_END, "a node without a quorum releases the row of a child that has ended", \
     "a finished job runs again") \
   X(KILLED_HUB, "a child that was starting when its hub was killed ends of its own accord", \

@@ -19,7 +19,8 @@ enum {
   BACKOFF_MS = 1000,
   BACKOFF_MAX_MS = 30000,
   VERDICT_MS = 500,
-  TRIES = 3 /* of a child that has run here last, before it is passed over */
+  GIVE_WAY_MS = 3000, /* after a child's end, for the other nodes of its moves */
+  TRIES = 3           /* of a child that has run here last, before it is passed over */
 };
 
 static bool by_token(const void *item, const void *key) {
@@ -58,17 +59,19 @@ static int timer_start(ph_child *c, uint64_t ms) {
   return t ? ph_timer_start(&c->hub->sys->timers, &t->timer, ph_due(c->hub->env, ms)) : PH_ENOMEM;
 }
 
-/* True if the child has run here, and its old node has yet to hear of that. Until then, that node
- * keeps its instance and its claim. */
-static bool owes_answer(const ph_child *c) {
-  const ph_move *m = ph__move_of(c);
-  return m && m->step == PH_AWAITS_ACKS && !PH_BROKEN(END_ON_ARRIVAL);
+/* The peer of a move must not keep the child's end from being committed. An old node holds its
+ * claim until it gets TAKEN, so that move goes on. A new node gives way on ABORT. */
+static void settle_move(ph_hub *h, ph_child *c, ph_move *m) {
+  if (m->step == PH_AWAITS_ACKS && !PH_BROKEN(END_ON_ARRIVAL)) return;
+  if (ph__is_departing(m) && ph__is_ending(c)) ph__move_says(m, PH_MOVE_ABORT, NULL);
+  ph__move_end(h, m);
 }
 
 static void commit_first(ph_hub *h, ph_child *c) {
   if (c->state == PH_CH_COMMITTING) return;
   ph_timer_stop(&h->sys->timers, &c->extra->timer);
-  if (c->extra->move && !owes_answer(c)) ph__move_end(h, c->extra->move);
+  if (c->extra->move) settle_move(h, c, c->extra->move);
+  if (ph__is_ending(c)) (void)!timer_start(c, GIVE_WAY_MS);
   c->report = false;
   ph__child_becomes(c, PH_CH_COMMITTING);
 }
@@ -152,6 +155,9 @@ static void timer(ph_timer *t) {
   switch ((ph_child_state)c->state) {
   case PH_CH_BACKOFF:
     ph__child_again(c);
+    return;
+  case PH_CH_COMMITTING:
+    ph__row_dirty(h, c->row);
     return;
   case PH_CH_STARTING:
     abandon_late_start(h, c);

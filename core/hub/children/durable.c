@@ -327,25 +327,36 @@ bool ph__is_fenced(const ph_child *c) {
   return s && s->was_open && s->handle.state == PH_HANDLE_FENCED;
 }
 
-/* No other node runs the child while this one holds its row, so the end needs no quorum. */
-static bool ends_without_quorum(const ph_saver *s) {
-  const ph_handle *handle = &s->handle;
-  bool is_held = handle->backend->excludes && handle->state == PH_HANDLE_OPEN;
-  return s->ends && is_held && !handle->blocked && !PH_BROKEN(HELD_END);
+/* For a short time after the end, the other nodes of its moves may still be giving way. */
+static bool is_recent_end(const ph_child *c) {
+  return c->state != PH_CH_COMMITTING || ph_timer_armed(&c->extra->timer);
 }
 
-/* An end is committed after the other nodes that stop the child, which do not know of it. */
+/* No other node runs the child while this one holds its row, so the end needs no quorum. */
+static bool ends_without_quorum(const ph_child *c, const ph_saver *s) {
+  const ph_handle *handle = &s->handle;
+  if (!s->ends || !handle->backend->excludes || handle->blocked || PH_BROKEN(HELD_END))
+    return false;
+  return handle->state == PH_HANDLE_OPEN ||
+         (handle->state == PH_HANDLE_OPENING && is_recent_end(c));
+}
+
+/* Only this node knows of the end, so it keeps the child unless another node has it too. Instances
+ * that stop do not count, and nor do arriving ones while they have time to give way. */
 static bool yields_to_rival(const ph_hub *h, const ph_child *c) {
   if (!ph__is_ending(c)) return ph__has_rival(h, c->row);
-  for (const ph_fact *f = c->row->facts; f; f = f->next)
-    if (f->owner != &h->self && f->state != PH_FACT_STOPPING) return true;
+  bool awaits_abort = is_recent_end(c);
+  for (const ph_fact *f = c->row->facts; f; f = f->next) {
+    bool gives_way = f->state == PH_FACT_ARRIVING && awaits_abort && !PH_BROKEN(END_ON_DEPARTURE);
+    if (f->owner != &h->self && f->state != PH_FACT_STOPPING && !gives_way) return true;
+  }
   return false;
 }
 
 bool ph__saved_lingers(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (is_closed(s) || h->life.stage == PH_ENDS) return false;
-  if (ph__partitioned(&h->self) && !ends_without_quorum(s)) return false;
+  if (ph__partitioned(&h->self) && !ends_without_quorum(c, s)) return false;
   ph_handle *handle = &s->handle;
   if (handle->state == PH_HANDLE_DELETED) return !ph__is_ended(h, handle->num);
   if (handle->state > PH_HANDLE_OPEN || yields_to_rival(h, c)) return false;

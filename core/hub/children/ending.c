@@ -110,12 +110,18 @@ static bool has_open_register(const ph_child *c) {
   return s && s->handle.state == PH_HANDLE_OPEN;
 }
 
+/* A child that has arrived with its state runs before its old node has released the claim. */
+static bool awaits_first_claim(const ph_child *c) {
+  const ph_saver *s = ph__saver_of(c);
+  return s && s->handle.state == PH_HANDLE_OPENING && !s->was_open;
+}
+
 /* An instance that is being stopped may have lost its start, or its register, to another one. */
 static bool may_end_start(const ph_child *c) {
   if (c->proc->exactly_once || ph__is_fenced(c)) return false;
   if (c->state != PH_CH_STOPPING && c->state != PH_CH_PARKED) return true;
   if (ph__is_over(c) || ph__is_ending(c) || PH_BROKEN(OWN_END)) return false;
-  return !ph__has_register(c->hub, c->row) || has_open_register(c);
+  return !ph__has_register(c->hub, c->row) || has_open_register(c) || awaits_first_claim(c);
 }
 
 static bool has_ended_child(ph_child *c, const ph_bytes *reason) {

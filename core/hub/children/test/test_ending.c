@@ -70,29 +70,44 @@ static void an_end_in_a_database_counts_although_the_quorum_is_lost(void **state
 
 enum { MOVER = 5 }; /* the id of a child that belongs on the second of two nodes */
 
-static bool runs_on_node_1(hs *s, void *arg) {
-  (void)arg;
+static bool has_fact_on_node_1(hs *s, void *state) {
   const ph_row *r = hs_row(s, 1, MOVER);
-  return r && r->child && r->child->state == PH_CH_RUNNING;
+  return r && r->child && ph__own_fact(r->child)->state == *(const ph_fact_state *)state;
 }
 
-static void a_child_that_ends_as_it_arrives_has_ended(void **state) {
-  (void)state;
+/* A transient child in a database moves from node 0, until its fact on node 1 has this state. */
+static hs *move_until(ph_fact_state state) {
   hs *s = hs_new(4);
   hs_op op;
   hs_database(s, 4);
   hs_strategy(s, PH_MIGRATION, "hot_swap handover=true");
   hs_form(s, 1);
-  assert_int_equal(hs_start(s, 0, &op, MOVER, 1, "ok", "transient"), 0);
+  assert_int_equal(hs_start(s, 0, &op, MOVER, 1, "slow", "transient"), 0);
   hs_op_wait(s, &op, 10000);
   hs_op_end(&op);
   hs_add(s);
-  assert_true(hs_until(s, runs_on_node_1, NULL, 10000));
-  assert_non_null(ph__move_of(hs_row(s, 1, MOVER)->child));
-  hs_kid_end(PH_FIRST(hs_kid, &s->n[1].kids, list), "normal");
+  assert_true(hs_until(s, has_fact_on_node_1, &state, 10000));
+  return s;
+}
+
+static void finish_on(hs *s, int node) {
+  assert_non_null(ph__move_of(hs_row(s, node, MOVER)->child));
+  hs_kid_end(PH_FIRST(hs_kid, &s->n[node].kids, list), "normal");
   hs_ms(s, 60000);
   assert_int_equal(s->running, 0);
   hs_free(s);
+}
+
+static void a_child_that_ends_as_it_arrives_has_ended(void **state) {
+  (void)state;
+  finish_on(move_until(PH_FACT_RUNNING), 1);
+}
+
+static void a_child_that_ends_as_it_departs_has_ended(void **state) {
+  (void)state;
+  hs *s = move_until(PH_FACT_ARRIVING);
+  hs_ms(s, s->slow_start_ms / 2);
+  finish_on(s, 0);
 }
 
 int main(void) {
@@ -101,6 +116,7 @@ int main(void) {
       cmocka_unit_test(a_child_obeys_a_hub_that_was_killed_during_its_start),
       cmocka_unit_test(an_end_in_a_database_counts_although_the_quorum_is_lost),
       cmocka_unit_test(a_child_that_ends_as_it_arrives_has_ended),
+      cmocka_unit_test(a_child_that_ends_as_it_departs_has_ended),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
