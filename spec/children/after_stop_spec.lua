@@ -80,6 +80,23 @@ for _, has_database in ipairs { false, true } do
       end)
     end
 
+    it("a leaving node finishes the stop and the start that its accepted casts wait for", function()
+      local cluster <close> = new_cluster(has_database)
+      cluster[1]:run(function()
+        local list, ids = package.loaded.list, { "plain a", "plain b", "plain c", "durable a", "durable b" }
+        for _, id in ipairs(ids) do assert(phub.call("h", list.spec(id, "old"), "ready")) end
+        for i, id in ipairs(ids) do
+          assert(phub.stop_child("h", id))
+          if i % 2 == 0 then assert(phub.start_child("h", list.spec(id, "new"))) end
+          assert(phub.cast("h", i % 2 == 0 and id or list.spec(id, "new"), "cast"))
+        end
+        assert(phub.stop "h")
+      end)
+      for _, id in ipairs { "plain a", "plain b", "plain c", "durable a", "durable b" } do
+        assert.equal("new cast end", cluster[2]:run(function(child) return phub.call("h", child, "end") end, id), id)
+      end
+    end)
+
     it("a cast after a stop is refused if its spec cannot start the next child", function()
       local cluster <close> = new_cluster(has_database)
       assert.equal("invalid_child_spec", cluster[1]:run(function()

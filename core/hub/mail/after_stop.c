@@ -27,6 +27,17 @@ void ph__after_stop_done(ph_hub *h, const char *id, size_t n, uint64_t op) {
   if (p && p->after_last_stop <= op) p->after_last_stop = op + 1;
 }
 
+static bool has_follower(const ph_list *routes) {
+  PH_EACH(ph_route, r, routes, list)
+    if (ph__mail_of(r) && ph__mail_of(r)->next_op) return true;
+  return false;
+}
+
+bool ph__after_stop_has_mail(ph_hub *h, const char *id, size_t n) {
+  const ph_pending *p = ph__pending_find(h, id, n);
+  return p && (has_follower(&p->after_stop) || has_follower(&p->routes) || has_follower(&p->late));
+}
+
 /* A caller still waits, so its call may count as later than that stop. */
 static void drop_stopped_mail(ph_pending *p) {
   PH_EACH_SAFE(ph_route, r, &p->after_stop, list) {

@@ -66,7 +66,7 @@ typedef struct ph_mail { /* a message among them */
   ph_msg *m;
   uint32_t bytes;   /* its share of ph_mail_room.bytes */
   uint64_t start;   /* ph__start_tag of the child that it was routed to; 0: none */
-  uint64_t next_op; /* in `after_stop`: the order of the first operation that is later */
+  uint64_t next_op; /* if it follows a stop: the order of the first later operation; else 0 */
 } ph_mail;
 
 typedef struct ph_mail_room {
@@ -144,6 +144,8 @@ void ph__mail_stopped(const ph_hub *h, const ph_child *c, ph_proc *p);
 void ph__after_stop_add(ph_hub *h, ph_pending *p, ph_route *r);
 /* The stop of the operation with this order has taken effect. It ends the messages before it. */
 void ph__after_stop_done(ph_hub *h, const char *id, size_t n, uint64_t op);
+/* True if an accepted message that has followed a stop still waits for a child of this id. */
+bool ph__after_stop_has_mail(ph_hub *h, const char *id, size_t n);
 /* Makes the waiting messages routable once it is their turn. False: there is nothing to route, and
  * p may have been freed. */
 bool ph__after_stop_admit(ph_hub *h, ph_pending *p);

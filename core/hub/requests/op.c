@@ -518,9 +518,19 @@ static bool waits(const ph_op *op) {
   return h->rules.mismatch && !h->life.stops && op->proposal && op->cursor == 0;
 }
 
+/* A leaving node delivers the messages that it has accepted, so it finishes what they wait for. */
+static bool delivers_mail(const ph_op *op) {
+  if (op->for_messages) return true;
+  for (size_t i = 0; op->hub->mail.count > 0 && i < op->count; i++) {
+    const ph_req *q = &op->rows[i];
+    if (q->state != PH_REQ_DONE && ph__after_stop_has_mail(op->hub, q->id, q->id_len)) return true;
+  }
+  return false;
+}
+
 void ph__ops_over(ph_hub *h, int err) {
   PH_EACH(ph_op, op, &h->requests.ops, all) {
-    bool goes_on = waits(op) || (op->for_messages && err == PH_ENOTALIVE);
+    bool goes_on = waits(op) || (err == PH_ENOTALIVE && delivers_mail(op));
     if ((err != PH_EPARTITIONED || needs_quorum(op)) && !goes_on && !op->over) over(op, err);
   }
 }
