@@ -381,16 +381,14 @@ void ph__children_mend(ph_hub *h) {
 /* ---- Answers of start functions */
 
 /* It has no process, or none any more. What its last instance has not read goes back before the
- * child ends. A new spec is stored first, or the next claim would restore the old one. */
+ * child ends. */
 static void given_up(ph_hub *h, ph_child *c) {
   ph__child_then(c, PH_THEN_OPEN);
   bool may_have_mail = c->ran && h->placement.copies == 1 && !ph__partitioned(&h->self);
-  const ph_saver *s = ph__saver_of(c);
-  bool stores_spec = s && s->respecs && !ph__partitioned(&h->self);
   const ph_move *m = ph__move_of(c);
   if (m && m->install_due)
     ph__child_failed(h, c); /* another node may accept the state */
-  else if (may_have_mail || stores_spec || ph__holds_only_state(m))
+  else if ((may_have_mail && !h->children.end) || ph__holds_only_state(m))
     ph__child_waits(c);
   else
     gone(c);

@@ -9,7 +9,7 @@
 #include "hub/internal.h"
 #include "hub/state.h"
 
-enum { TAKE_MS = 3000 };
+enum { TAKE_MS = 3000, RECENT_LEAVE_MS = 3000 };
 
 /* PH_ENOMEM: the child may have a saver whose handle is closed. */
 static int open_register(ph_hub *h, ph_child *c) {
@@ -131,7 +131,9 @@ void ph__saved_runs(ph_hub *h, ph_child *c) {
 void ph__saved_respec(ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (s) s->respecs = true;
-  if (s && s->handle.state == PH_HANDLE_OPEN) s->handle.backend->refresh(&s->handle);
+  if (!s || s->handle.state != PH_HANDLE_OPEN) return;
+  s->handle.backend->refresh(&s->handle);
+  s->needed = s->handle.written; /* or the next claim would restore the old spec */
 }
 
 /* ---- Children that save by themselves */
@@ -332,20 +334,26 @@ static bool is_recent_end(const ph_child *c) {
   return c->state != PH_CH_COMMITTING || ph_timer_armed(&c->extra->timer);
 }
 
-/* No other node runs the child while this one holds its row, so the end needs no quorum. */
+static bool follows_leave(const ph_hub *h) {
+  return h->quorum.left_at && ph_now(h->env) - h->quorum.left_at < PH_MS(RECENT_LEAVE_MS);
+}
+
+/* No other node runs the child while this one holds its row, so the end needs no quorum. A claim
+ * goes on only after a graceful leave. Beyond a partition, others could free a later child's row.
+ */
 static bool ends_without_quorum(const ph_child *c, const ph_saver *s) {
   const ph_handle *handle = &s->handle;
   if (!s->ends || !handle->backend->excludes || handle->blocked || PH_BROKEN(HELD_END))
     return false;
-  return handle->state == PH_HANDLE_OPEN ||
-         (handle->state == PH_HANDLE_OPENING && is_recent_end(c));
+  bool may_claim = is_recent_end(c) && follows_leave(c->hub);
+  return handle->state == PH_HANDLE_OPEN || (handle->state == PH_HANDLE_OPENING && may_claim);
 }
 
 /* Only this node knows of the end, so it keeps the child unless another node has it too. Instances
  * that stop do not count, and nor do arriving ones while they have time to give way. */
 static bool yields_to_rival(const ph_hub *h, const ph_child *c) {
   if (!ph__is_ending(c)) return ph__has_rival(h, c->row);
-  bool awaits_abort = is_recent_end(c);
+  bool awaits_abort = is_recent_end(c) || ph__saver_of(c)->handle.state == PH_HANDLE_OPEN;
   for (const ph_fact *f = c->row->facts; f; f = f->next) {
     bool gives_way = f->state == PH_FACT_ARRIVING && awaits_abort && !PH_BROKEN(END_ON_DEPARTURE);
     if (f->owner != &h->self && f->state != PH_FACT_STOPPING && !gives_way) return true;
