@@ -109,16 +109,6 @@ static const ph_copy *copy_to_name(const ph_writer *w) {
   return is_retired ? own : best;
 }
 
-/* Links keep their order, so a size that answers a reminder shows that no grant was on its way. */
-void ph__claim_note_size(ph_hub *h, ph_writer *w, ph_peer *from) {
-  ph_candidacy *a = w->attempt;
-  if (ph__answer_of(a, from) != PH_REMINDED) return;
-  if (ph__is_grant_arriving(h, from, ph__register_id(w->reg))) return;
-  ph_buf_at(&a->answers)[from->slot] = PH_SILENT;
-  if (a->source == from->status.id) a->source = 0;
-  a->ask_at = 0;
-}
-
 /* A late grant may be crossing a narrow link. So a reminder asks only for the size of a large copy.
  * Without the memory to note a request, the next one asks for the copy again. */
 static void ask(ph_hub *h, ph_writer *w, bool all) {

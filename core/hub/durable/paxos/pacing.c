@@ -56,6 +56,16 @@ bool ph__pacing_fetch(ph_hub *h, ph_writer *w) {
   return true;
 }
 
+/* Links keep their order, so a size that answers a reminder shows that no grant was on its way. */
+static void note_size(ph_hub *h, ph_writer *w, ph_peer *from) {
+  ph_candidacy *a = w->attempt;
+  if (ph__answer_of(a, from) != PH_REMINDED) return;
+  if (ph__is_grant_arriving(h, from, ph__register_id(w->reg))) return;
+  ph_buf_at(&a->answers)[from->slot] = PH_SILENT;
+  if (a->source == from->status.id) a->source = 0;
+  a->ask_at = 0;
+}
+
 int ph__on_size(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   uint64_t counter, size;
   if (ph_r_uint(&in->r, &counter) || ph_r_uint(&in->r, &size)) return PH_EMALFORMED;
@@ -63,7 +73,7 @@ int ph__on_size(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   ph_writer *w = reg ? reg->writer : NULL;
   if (!w || !w->attempt || w->epoch.counter != counter) return 0;
   if (size > w->attempt->announced) w->attempt->announced = size;
-  ph__claim_note_size(h, w, from);
+  note_size(h, w, from);
   ph__writer_wake(h, w);
   return 0;
 }

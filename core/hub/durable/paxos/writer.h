@@ -178,7 +178,6 @@ void ph__copies_evict(ph_hub *h, ph_reg *reg); /* those that nothing needs in me
 /* ---- claim.c */
 bool ph__claim_begin(ph_hub *h, ph_writer *w); /* false: it may not claim now */
 void ph__claim_advance(ph_hub *h, ph_writer *w);
-void ph__claim_note_size(ph_hub *h, ph_writer *w, ph_peer *from); /* a PH_R_SIZE has come */
 
 /* ---- choose.c */
 void ph__claim_decide(ph_hub *h, ph_writer *w); /* enough peers have answered */
