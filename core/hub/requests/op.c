@@ -5,7 +5,7 @@
 #include "hub/internal.h"
 
 enum { SLICE_ROWS = 256, MEMBERS_A_SLICE = 12, TURN_ROWS = 128 };
-enum { REPEAT_MS = 3000, ALONE_MS = 300, ARENA = 64 * 1024 };
+enum { REPEAT_MS = 3000, ALONE_MS = 300, LINK_TURNS = 2, ARENA = 64 * 1024 };
 
 typedef struct chunk {
   struct chunk *next;
@@ -372,6 +372,22 @@ static void over(ph_op *op, int err) {
   work(op);
 }
 
+/* Has every member been sent all rows, on links that have lost nothing since? */
+static bool all_sent(const ph_hub *h) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED && !m->ready) return false;
+  return true;
+}
+
+/* A link that is being restored may lack a withdrawal, so it gets a few more turns of the timer. */
+static bool awaits_links(ph_op *op) {
+  if (op->hub->turns.lossy) {
+    op->link_turns = 0;
+    return true;
+  }
+  return !all_sent(op->hub) && op->link_turns++ < LINK_TURNS;
+}
+
 /* Its time is over, and no second holder has answered: its answers go out without one. */
 static void answer_alone(ph_op *op) {
   const ph_hub *h = op->hub;
@@ -399,7 +415,7 @@ static void op_timer(ph_timer *t) {
   else if (op->due < due)
     due = op->due;
   (void)!ph_timer_start(&h->sys->timers, t, due); /* it has just fired: there is room */
-  if (late && ph__fence_waits(&op->fence) && !h->turns.lossy)
+  if (late && ph__fence_waits(&op->fence) && !awaits_links(op))
     answer_alone(op);
   else if (!op->over && !is_repeating)
     again(op);

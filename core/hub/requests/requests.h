@@ -133,10 +133,11 @@ struct ph_op {
   ph_op *undo;   /* rollback: the stop of what had started, */
   ph_op *undoes; /* and there: whose starts it ends, by their numbers */
   bool submitted, finished, orphan, undone, rolled_back, proposal, unstored;
-  bool has_existing; /* one of the ids that were looked up is known */
-  bool for_messages; /* a start that messages need (need.c). It goes on in a hub that leaves. */
-  bool alone;        /* its answers did not wait for that */
-  bool unshared;     /* no second node has confirmed it: one may come before the last answer */
+  bool has_existing;  /* one of the ids that were looked up is known */
+  bool for_messages;  /* a start that messages need (need.c). It goes on in a hub that leaves. */
+  bool alone;         /* its answers did not wait for that */
+  uint8_t link_turns; /* of its timer, in which it has waited for a link to be restored */
+  bool unshared;      /* no second node has confirmed it: one may come before the last answer */
 };
 
 typedef struct ph_deferred { /* a request that waits here, at its arbiter, for one view */

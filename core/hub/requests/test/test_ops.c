@@ -197,7 +197,7 @@ static void a_node_whose_link_was_reset_holds_up_no_answer(void **state) {
   hs_ms(s, 100);
   assert_int_equal(s->n[0].hub->members.others, 1);
   assert_int_equal(hs_start(s, 0, &o, 0, 30, "ok", "permanent"), 0);
-  hs_op_wait(s, &o, 1150);
+  hs_op_wait(s, &o, 1750);
   hs_op_end(&o);
   hs_options.timeout = 10000;
   end(s);
