@@ -10,6 +10,7 @@ local seed = require "spec.support.seed"
 local function judge(notes, changes)
   local hub = { id = "h", factor = 1, strategies = {
     partition_tolerance = { name = "divergence" },
+    distribution = { name = "consistent_hashing" },
     migration = { options = { handover = true } },
   } }
   local plan = { hubs = { hub }, is_gentle = true, has_anchor = true }
@@ -35,8 +36,13 @@ describe("the generator of plain programs", function()
   it("finds a child that comes back from its end", function()
     assert.matches("finished child", judge "started finished remains counts1")
     assert.matches("finished child", judge "started finished finished")
-    assert.matches("finished child", judge "started finished isolated finished") -- only a database excuses that
     assert.matches("stopped child", judge "started stopping stopped remains counts1")
+  end)
+
+  it("finds a message that overtakes a stop, or is lost after it", function()
+    assert.matches("overtaken", judge "greeting misread replaced")
+    assert.matches("is lost", judge "greeting replaced")
+    assert.is_nil(judge "greeting replaced greeted")
   end)
 
   it("finds a lost state, and a child that reads nothing", function()

@@ -349,11 +349,15 @@ static bool ends_without_quorum(const ph_child *c, const ph_saver *s) {
   return handle->state == PH_HANDLE_OPEN || (handle->state == PH_HANDLE_OPENING && may_claim);
 }
 
-/* Only this node knows of the end, so it keeps the child unless another node has it too. Instances
+/* Only this node knows of the end, so it keeps the child unless another node may own it. Instances
  * that stop do not count, and nor do arriving ones while they have time to give way. */
 static bool yields_to_rival(const ph_hub *h, const ph_child *c) {
   if (!ph__is_ending(c)) return ph__has_rival(h, c->row);
-  bool awaits_abort = is_recent_end(c) || ph__saver_of(c)->handle.state == PH_HANDLE_OPEN;
+  const ph_handle *handle = &ph__saver_of(c)->handle;
+  bool is_open = handle->state == PH_HANDLE_OPEN;
+  bool holds_row = is_open && handle->backend->excludes;
+  if (holds_row && !PH_BROKEN(END_ON_DEPARTURE)) return false;
+  bool awaits_abort = is_open || is_recent_end(c);
   for (const ph_fact *f = c->row->facts; f; f = f->next) {
     bool gives_way = f->state == PH_FACT_ARRIVING && awaits_abort && !PH_BROKEN(END_ON_DEPARTURE);
     if (f->owner != &h->self && f->state != PH_FACT_STOPPING && !gives_way) return true;

@@ -76,11 +76,11 @@ static bool has_fact_on_node_1(hs *s, void *state) {
 }
 
 /* A transient child in a database moves from node 0, until its fact on node 1 has this state. */
-static hs *move_until(ph_fact_state state) {
+static hs *move_until(const char *migration, ph_fact_state state) {
   hs *s = hs_new(4);
   hs_op op;
   hs_database(s, 4);
-  hs_strategy(s, PH_MIGRATION, "hot_swap handover=true");
+  hs_strategy(s, PH_MIGRATION, migration);
   hs_form(s, 1);
   assert_int_equal(hs_start(s, 0, &op, MOVER, 1, "slow", "transient"), 0);
   hs_op_wait(s, &op, 10000);
@@ -100,14 +100,29 @@ static void finish_on(hs *s, int node) {
 
 static void a_child_that_ends_as_it_arrives_has_ended(void **state) {
   (void)state;
-  finish_on(move_until(PH_FACT_RUNNING), 1);
+  finish_on(move_until("hot_swap handover=true", PH_FACT_RUNNING), 1);
 }
 
 static void a_child_that_ends_as_it_departs_has_ended(void **state) {
   (void)state;
-  hs *s = move_until(PH_FACT_ARRIVING);
+  hs *s = move_until("hot_swap handover=true", PH_FACT_ARRIVING);
   hs_ms(s, s->slow_start_ms / 2);
   finish_on(s, 0);
+}
+
+static void a_child_that_holds_its_row_ends_although_its_next_instance_runs(void **state) {
+  (void)state;
+  hs *s = move_until("hot_swap", PH_FACT_ARRIVING);
+  hs_kid *k = PH_FIRST(hs_kid, &s->n[0].kids, list);
+  k->kind = 'h';
+  k->proc->trap_exit = true;
+  ph__instance_ending(ph_child_of(k->proc), ph_reason_get(k->proc->sys, PH_REASON_NORMAL), false);
+  hs_ms(s, 2 * s->slow_start_ms);
+  assert_int_equal(s->running, 2);
+  hs_kid_end(k, "normal");
+  hs_ms(s, 60000);
+  assert_int_equal(s->running, 0);
+  hs_free(s);
 }
 
 int main(void) {
@@ -117,6 +132,7 @@ int main(void) {
       cmocka_unit_test(an_end_in_a_database_counts_although_the_quorum_is_lost),
       cmocka_unit_test(a_child_that_ends_as_it_arrives_has_ended),
       cmocka_unit_test(a_child_that_ends_as_it_departs_has_ended),
+      cmocka_unit_test(a_child_that_holds_its_row_ends_although_its_next_instance_runs),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
