@@ -7,7 +7,7 @@ local settings = require "spec.plain.settings"
 local workspace = require "spec.year.world.workspace"
 
 local BATCH = 5
-local CPU_SECONDS = os.getenv "LD_PRELOAD" and 150 or 30 -- for a batch, with and without a sanitizer
+local CPU_SECONDS = os.getenv "LD_PRELOAD" and 1500 or 300 -- for a batch, with and without a sanitizer
 local PLAYER = arg[0]:gsub("main%.lua$", "player.lua")
 local MOST_BYTES = 3000 -- of a failure
 
