@@ -151,6 +151,9 @@ function attacks.crowd()
   end
   say "ready"
   io.read "l"
+  local last = hostile.connect(address) -- the node accepts in order, so it has seen all others once it refuses this one
+  last:write(("not a frame "):rep(10))
+  hostile.wait(function() return last.closed_at end, 60000)
   hostile.wait(function() return open_count(conns) == 0 end, 500) -- what has come meanwhile is read
   local open = open_count(conns)
   for _, c in ipairs(conns) do c:close() end

@@ -6,6 +6,7 @@ local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local tree = assert(arg[1], "which other tree?")
@@ -141,7 +142,7 @@ local ok, err = xpcall(function()
 end, debug.traceback)
 for _, node in ipairs(c:live()) do node:kill() end
 for _, node in ipairs(c) do
-  local log = node.process.errors
+  local log = logs.without_slowness(node.process.errors)
   err = err or log:match "[^\n]*phub/once/[^\n]*" or log:match "[^\n]* a cast to [^\n]*"
   if not ok then io.stderr:write(node.name, ":\n", log:sub(-2000), "\n") end
 end
