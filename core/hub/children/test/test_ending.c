@@ -93,6 +93,9 @@ static hs *move_until(const char *migration, ph_fact_state state) {
 static void finish_on(hs *s, int node) {
   assert_non_null(ph__move_of(hs_row(s, node, MOVER)->child));
   hs_kid_end(PH_FIRST(hs_kid, &s->n[node].kids, list), "normal");
+  hs_ms(s, 500); /* no node waits until a message is repeated */
+  assert_int_equal(s->running, 0);
+  assert_int_equal(hs_known(s, 0), 0);
   hs_ms(s, 60000);
   assert_int_equal(s->running, 0);
   hs_free(s);
