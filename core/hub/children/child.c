@@ -71,7 +71,7 @@ static void commit_first(ph_hub *h, ph_child *c) {
   if (c->state == PH_CH_COMMITTING) return;
   ph_timer_stop(&h->sys->timers, &c->extra->timer);
   if (c->extra->move) settle_move(h, c, c->extra->move);
-  if (ph__is_ending(c)) (void)!timer_start(c, GIVE_WAY_MS);
+  if (ph__is_ending(c)) (void)!timer_start(c, GIVE_WAY_MS); /* without memory, it does not wait */
   c->report = false;
   ph__child_becomes(c, PH_CH_COMMITTING);
 }

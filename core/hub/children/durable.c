@@ -338,9 +338,9 @@ static bool follows_leave(const ph_hub *h) {
   return h->quorum.left_at && ph_now(h->env) - h->quorum.left_at < PH_MS(RECENT_LEAVE_MS);
 }
 
-/* No other node runs the child while this one holds its row, so the end needs no quorum. A claim
- * goes on only after a graceful leave. Beyond a partition, others could free a later child's row.
- */
+/* A node that holds the child's row in the database may delete it without a quorum.
+ * A node that still waits for the row keeps waiting only if a graceful leave has cost the quorum.
+ * Behind a partition, it could get the row of a later child of that id, and delete that one. */
 static bool ends_without_quorum(const ph_child *c, const ph_saver *s) {
   const ph_handle *handle = &s->handle;
   if (!s->ends || !handle->backend->excludes || handle->blocked || PH_BROKEN(HELD_END))

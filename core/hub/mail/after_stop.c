@@ -38,7 +38,8 @@ bool ph__after_stop_has_mail(ph_hub *h, const char *id, size_t n) {
   return p && (has_follower(&p->after_stop) || has_follower(&p->routes) || has_follower(&p->late));
 }
 
-/* A caller still waits, so its call may count as later than that stop. */
+/* Drops the casts that a second stop has followed. Calls stay: their callers still wait, so they
+ * are concurrent with that stop. */
 static void drop_stopped_mail(ph_pending *p) {
   PH_EACH_SAFE(ph_route, r, &p->after_stop, list) {
     const ph_mail *x = ph__mail_of(r);
