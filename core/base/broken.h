@@ -257,6 +257,8 @@
     "a finished job runs again") \
   X(END_ON_DEPARTURE, "the end of a child is dropped because it was arriving on another node", \
     "a finished job runs again") \
+  X(END_WITHOUT_ROW, "the next instance runs beside one that waits for its row, and may end", \
+    "a finished job runs again") \
   X(HELD_END, "a node without a quorum releases the row of a child that has ended", \
     "a finished job runs again") \
   X(KILLED_HUB, "a child that was starting when its hub was killed ends of its own accord", \

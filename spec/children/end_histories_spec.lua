@@ -82,7 +82,7 @@ local function draw(seed)
     has_database = pick(true, false), migration = pick("hot_swap", "cold_swap"), network = pick(0.2, 2, 10),
     event = pick("nothing", "drain", "join", "leave"), event_at = math.random(WINDOW_MS), jobs = {},
   }
-  plan.handover = plan.migration == "hot_swap" or pick(true, false) -- or both instances could finish
+  plan.handover = pick(true, false)
   -- Replicas cannot commit without a quorum.
   plan.quorum = pick(nil, plan.has_database and 3 or 2)
   for i = 1, JOBS do

@@ -240,6 +240,7 @@ void ph__saved_respec(ph_child *c);          /* its start has a new spec */
 void ph__saved_look(ph_hub *h, ph_child *c); /* its row is dirty; may free it */
 bool ph__saved_merged(ph_child *c);          /* it has come to a mark: after a fork? */
 bool ph__is_fenced(const ph_child *c);       /* Its instance has an outdated state. */
+bool ph__may_overlap(const ph_child *c);     /* Its next instance may run beside this one. */
 void ph__saved_exited(ph_child *c);          /* its process has exited */
 /* Its start is to end through a tombstone, once the child is stopped. PH_ENOMEM */
 int ph__saved_ends(ph_hub *h, ph_child *c, uint64_t cause) PH_MUST_CHECK;

@@ -329,6 +329,16 @@ bool ph__is_fenced(const ph_child *c) {
   return s && s->was_open && s->handle.state == PH_HANDLE_FENCED;
 }
 
+/* The next instance must read what this one saves last.
+ * It must not take the row for which this one waits either, or this one could not commit its end. */
+bool ph__may_overlap(const ph_child *c) {
+  const ph_saver *s = ph__saver_of(c);
+  bool holds_row = s && s->handle.state == PH_HANDLE_OPEN;
+  bool awaits_row = c->hub->directory->needs_handle(c->spec) && !holds_row;
+  bool may_end = c->spec->restart != PH_RESTART_PERMANENT;
+  return !ph__may_save(c) && (!may_end || !awaits_row || PH_BROKEN(END_WITHOUT_ROW));
+}
+
 /* For a short time after the end, the other nodes of its moves may still be giving way. */
 static bool is_recent_end(const ph_child *c) {
   return c->state != PH_CH_COMMITTING || ph_timer_armed(&c->extra->timer);

@@ -119,7 +119,7 @@ static bool with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how 
     return true;
   }
   m->how = *how;
-  if (ph__may_save(c)) m->how.hot = false; /* the next instance reads what this one saves last */
+  if (!ph__may_overlap(c)) m->how.hot = false;
   begin(h, m);
   return true;
 }

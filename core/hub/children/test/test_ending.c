@@ -113,15 +113,43 @@ static void a_child_that_ends_as_it_departs_has_ended(void **state) {
   finish_on(s, 0);
 }
 
+/* The instance on that node does not react to a signal, as in a long `terminate`. */
+static hs_kid *hang_on(hs *s, int node) {
+  hs_kid *k = PH_FIRST(hs_kid, &s->n[node].kids, list);
+  k->kind = 'h';
+  k->proc->trap_exit = true;
+  return k;
+}
+
+static hs_kid *begin_to_end_on(hs *s, int node) {
+  hs_kid *k = hang_on(s, node);
+  ph__instance_ending(ph_child_of(k->proc), ph_reason_get(k->proc->sys, PH_REASON_NORMAL), false);
+  return k;
+}
+
 static void a_child_that_holds_its_row_ends_although_its_next_instance_runs(void **state) {
   (void)state;
   hs *s = move_until("hot_swap", PH_FACT_ARRIVING);
-  hs_kid *k = PH_FIRST(hs_kid, &s->n[0].kids, list);
-  k->kind = 'h';
-  k->proc->trap_exit = true;
-  ph__instance_ending(ph_child_of(k->proc), ph_reason_get(k->proc->sys, PH_REASON_NORMAL), false);
+  hs_kid *k = begin_to_end_on(s, 0);
   hs_ms(s, 2 * s->slow_start_ms);
   assert_int_equal(s->running, 2);
+  hs_kid_end(k, "normal");
+  hs_ms(s, 60000);
+  assert_int_equal(s->running, 0);
+  hs_free(s);
+}
+
+static void a_child_that_moves_on_before_it_holds_its_row_ends(void **state) {
+  (void)state;
+  hs *s = move_until("hot_swap", PH_FACT_ARRIVING);
+  hs_kid *holder = hang_on(s, 0);
+  hs_ms(s, 2 * s->slow_start_ms);
+  hs_kid *k = begin_to_end_on(s, 1);
+  hs_add(s);
+  hs_leave(s, 1);
+  hs_ms(s, 100);
+  hs_kid_end(holder, "shutdown");
+  hs_ms(s, 4 * s->slow_start_ms);
   hs_kid_end(k, "normal");
   hs_ms(s, 60000);
   assert_int_equal(s->running, 0);
@@ -136,6 +164,7 @@ int main(void) {
       cmocka_unit_test(a_child_that_ends_as_it_arrives_has_ended),
       cmocka_unit_test(a_child_that_ends_as_it_departs_has_ended),
       cmocka_unit_test(a_child_that_holds_its_row_ends_although_its_next_instance_runs),
+      cmocka_unit_test(a_child_that_moves_on_before_it_holds_its_row_ends),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
