@@ -330,7 +330,7 @@ bool ph__is_fenced(const ph_child *c) {
 }
 
 /* The next instance must read what this one saves last.
- * It must not take the row for which this one waits either, or this one could not commit its end. */
+ * It must not take the row for which this one waits either, which needs that row to end. */
 bool ph__may_overlap(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
   bool holds_row = s && s->handle.state == PH_HANDLE_OPEN;
