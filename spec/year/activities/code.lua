@@ -8,6 +8,9 @@ local work = require "spec.year.activities.work"
 local INTERVALS = { 2000, 10000, 50000 }
 local SEATS, SEAT_MS = 3, 8000 -- longer than a move waits
 
+-- Deploys seldom fall between two failures of a call. So some trips switch to calls in turn after this time.
+local SWITCH_MS, FLAKY_ATTEMPTS = 500, 2
+
 -- The ways in which a task may end with a call to its owner.
 local ENDINGS = {
   asserts = function(order, ...) assert(order:close(...)) end,
@@ -64,20 +67,25 @@ return {
       local Seat = actor("seat", { state = { taken = 0 }, sleep_after = app.settings.sleep_after })
       local Trip = actor("trip", { sleep_after = app.settings.sleep_after })
       local started_at = core.now()
-      function Seat:take(kind, ms, warm_up_ms) -- while it warms up, the callers' new code meets the bug too
+      local attempts = {} -- on this node, by the seat's name
+      function Seat:take(kind, ms, given)
         app.pass(actor.name())
         process.sleep(ms)
-        local has_bug = app.code.has_bug or core.now() < started_at + warm_up_ms
-        assert(not (kind == "buggy" and has_bug), "a bug")
+        attempts[actor.name()] = (attempts[actor.name()] or 0) + 1
+        local is_warming_up = core.now() < started_at + given.warm_up_ms -- so the callers' new code meets the bug too
+        local is_flaky = given.switches and not app.code.is_edited and attempts[actor.name()] <= FLAKY_ATTEMPTS
+        assert(not (kind == "buggy" and (app.code.has_bug or is_warming_up or is_flaky)), "a bug")
         self.taken = self.taken + 1
         return self.taken
       end
       local function take_seats(id, given, form)
         local calls, results = {}, {}
         for i = 1, SEATS do
-          calls[i] = { Seat(id .. "." .. i), "take", given.kinds[i], given.waits[i], given.warm_up_ms }
+          calls[i] = { Seat(id .. "." .. i), "take", given.kinds[i], given.waits[i], given }
         end
-        if (app.code.variant + form) % 2 == 0 then
+        local is_at_once = (app.code.variant + form) % 2 == 0
+        if given.switches then is_at_once = core.now() < given.switches_at end
+        if is_at_once then
           local all, errors = actor.all(calls)
           assert(not errors, "a seat has failed")
           return all
@@ -92,6 +100,7 @@ return {
         account:finish(id)
       end
       function app.Account:travel(id, given, form)
+        given.switches_at = core.now() + SWITCH_MS
         Trip(id, { cast = true }):book(id, given, form)
         return self:note(id .. " begun")
       end
@@ -102,8 +111,10 @@ return {
         waits[i] = random:pick { 0, 0, 200, SEAT_MS }
         kinds[i] = random:pick { "sound", "buggy" }
       end
+      local switches = random:one_in(3)
+      if switches then kinds[1], kinds[SEATS] = "buggy", "sound" end
       return { account = random:between(1, settings.accounts), warm_up_ms = random:between(0, 1) * SEAT_MS,
-        waits = waits, kinds = kinds }
+        waits = waits, kinds = kinds, switches = switches }
     end,
     run = function(event, given)
       event:in_parallel(2, function(form, id) -- so a deploy changes the calls in both directions

@@ -12,6 +12,9 @@ local CLOG_MS = 400 -- the first drop holds up the others, so that callers meet 
 local SOURCES = { "burst", "burst", "timer" }
 local HOPS = { "cast", "cast", "step", "call", "slow" }
 
+-- A single pump that gets its drops back has to cast while its whole outbox is full.
+local PUMPS, LAPS = { 1, 1, 2, 3 }, { 1, 2, 2 }
+
 local function pump_name(id, given, hop) return ("%s.%d"):format(id, hop % given.pumps + 1) end
 
 local function declare(app)
@@ -67,8 +70,8 @@ return {
     configure = function(settings, random) settings.outbox_casts = random:pick { 2, 3, 5 } end,
     declare = declare,
     draw = function(random, settings)
-      return { account = random:between(1, settings.accounts), pumps = random:between(1, 3),
-        laps = random:between(1, 2), drops = random:between(2, 8) * (settings.outbox_casts or 1),
+      return { account = random:between(1, settings.accounts), pumps = random:pick(PUMPS),
+        laps = random:pick(LAPS), drops = random:between(2, 12) * (settings.outbox_casts or 1),
         source = random:pick(SOURCES), hop = random:pick(HOPS) }
     end,
     run = function(event, given)
