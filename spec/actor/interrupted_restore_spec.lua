@@ -289,6 +289,11 @@ describe("an interrupted restore", function()
       end)
     end
 
+    it("admits a late founder again that dies before it has stored its entry", function()
+      math.randomseed(SEED)
+      for after_ms = 30, 50, 4 do explain(("after %d ms"):format(after_ms), kill_node, 3, 3, LATE_MS, after_ms) end
+    end)
+
     it("fails `phub ready` until the last founder has joined", function()
       for _, is_restored in ipairs { true, false } do
         local site <close> = restores.site(3, SEED)

@@ -165,10 +165,19 @@ size_t ph_hub_missing_founders(const ph_hub *h) {
   return count_missing_founders(h);
 }
 
+/* A late founder that crashes before it has caught up may return with its restored states. */
+static bool has_peer_catching_up(const ph_hub *h) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (p != h->durable.peers.self && !ph__is_dead(p) && p->status.flags & PH_IS_CATCHING_UP)
+      return true;
+  return false;
+}
+
 static void look_at_founders(ph_hub *h) {
   ph_founding *c = &h->durable.founding;
   if (!c->restore.lacks_founders) return;
-  if (count_missing_founders(h) == 0 && !PH_BROKEN(RESTORE_LATE)) {
+  bool is_complete = count_missing_founders(h) == 0 && !has_peer_catching_up(h);
+  if (is_complete && !PH_BROKEN(RESTORE_LATE)) {
     c->restore.lacks_founders = false;
     ph__cluster_unstored(h);
   }
