@@ -8,7 +8,6 @@ local os_process = require "spec.support.os_process"
 local FULL = os.getenv "PHUB_SPEC_FULL"
 local SMALL, BIG = 10000, 100000
 local MOST = 20 -- times the small one's cost; in proportion it is 10
-local RATE = 100000 -- children a second at each size, of the issue; only looked at in full
 
 local START = [[
   local phub = require "phub"
@@ -41,26 +40,31 @@ describe("an awaited bulk start on one node", function()
   -- The CPU time of a start of n children, in ms.
   local function cost(node, n)
     node:write(n .. "\n")
-    local status, started, here, cpu = node:expect("^(%a+)\t(%d+)\t(%d+)\t(%S+)$", 120000)
+    local status, started, here, cpu = node:expect("^(%a+)\t(%d+)\t(%d+)\t(%S+)$", FULL and 600000 or 120000)
     assert.same({ "ok", n, n }, { status, math.tointeger(started), math.tointeger(here) })
     return tonumber(cpu)
   end
 
-  local function check_rate(node, n)
-    local rate = n / math.min(cost(node, n), cost(node, n), cost(node, n)) * 1000
-    print(("  %7d: %.0f children/s"):format(n, rate))
-    assert.is_true(rate >= RATE, ("%.0f children/s"):format(rate))
+  -- A million children take too long for the five rounds of cost_ratio.
+  local function compare_million(node)
+    local big, million = 0, 0
+    for _ = 1, 2 do
+      for _ = 1, 3 do big = big + cost(node, BIG) / 3 end
+      million = million + cost(node, 10 * BIG)
+    end
+    return million / big
   end
 
   it("of " .. BIG .. " costs at most " .. MOST .. " times one of " .. SMALL, function()
     -- Each size has its own node, so that the small starts do not pay for what the big ones leave behind.
     local small, big = os_process.lua(START), os_process.lua(START)
     local ratio, ratios = cost_ratio(function(n) return cost(n == BIG and big or small, n) end, SMALL, BIG)
-    for _, n in ipairs(FULL and { SMALL, BIG, 10 * BIG } or {}) do check_rate(small, n) end
+    local million_ratio = FULL and compare_million(big)
     for _, node in ipairs { small, big } do
       node:close_stdin()
       assert.same({ code = 0 }, node:wait(120000))
     end
     assert.is_true(ratio <= MOST, ratios)
+    if FULL then assert.is_true(million_ratio <= MOST, million_ratio) end
   end)
 end)

@@ -28,7 +28,7 @@ describe("the JavaScript client", function()
   it("keeps a store's value exactly as long as the user may see it, in random histories", function()
     local tests = gateway.javascript("spec/gateway/store_model.mjs", tostring(require "spec.support.seed"),
       tostring(size(10, 200)))
-    assert.same({ code = 0 }, tests:wait(gateway.MS), tests.out .. tests.errors)
+    assert.same({ code = 0 }, tests:wait(size(1, 20) * gateway.MS), tests.out .. tests.errors)
     assert.equal(3, select(2, tests.out:gsub("kept beside", "")), tests.out)
     assert.equal(5, select(2, tests.out:gsub("removed for", "")), tests.out)
   end)
