@@ -1,4 +1,6 @@
 /* Which exits end a child for good. spec/core/sim/endings.c has those during moves. */
+#include <string.h>
+
 #include "hub/test/hubsim.h"
 
 static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **state) {
@@ -139,21 +141,36 @@ static void a_child_that_holds_its_row_ends_although_its_next_instance_runs(void
   hs_free(s);
 }
 
-static void a_child_that_moves_on_before_it_holds_its_row_ends(void **state) {
-  (void)state;
+static void ignore_pin(ph_pin *p) {
+  (void)p;
+}
+
+/* The second move begins when the first instance has exited, which is `delay` ms after the pin. */
+static void end_during_second_move(uint64_t delay) {
   hs *s = move_until("hot_swap", PH_FACT_ARRIVING);
   hs_kid *holder = hang_on(s, 0);
   hs_ms(s, 2 * s->slow_start_ms);
   hs_kid *k = begin_to_end_on(s, 1);
-  hs_add(s);
-  hs_leave(s, 1);
-  hs_ms(s, 100);
-  hs_kid_end(holder, "shutdown");
-  hs_ms(s, 4 * s->slow_start_ms);
-  hs_kid_end(k, "normal");
+  const char *third = s->n[hs_add(s)].name;
+  hs_ms(s, 1000);
+  ph_hub *h = s->n[1].hub;
+  const ph_row *r = hs_row(s, 1, MOVER);
+  ph_pin pin = {.done = ignore_pin};
+  uint64_t due = ph_due(h->env, 10000);
+  assert_int_equal(ph_hub_pin(h, r->id, r->id_len, third, strlen(third), due, &pin), 0);
+  hs_ms(s, delay);
+  ph_exit(holder->proc, ph_reason_get(holder->proc->sys, PH_REASON_KILLED));
+  hs_ms(s, 2 * s->slow_start_ms);
+  ph_exit(k->proc, ph_reason_get(h->sys, PH_REASON_NORMAL));
   hs_ms(s, 60000);
   assert_int_equal(s->running, 0);
   hs_free(s);
+}
+
+/* A refused claim is repeated within a second, so one of these delays meets its pause. */
+static void a_child_that_moves_on_before_it_holds_its_row_ends(void **state) {
+  (void)state;
+  for (uint64_t delay = 0; delay < 1000; delay += 200) end_during_second_move(delay);
 }
 
 int main(void) {
