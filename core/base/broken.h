@@ -255,6 +255,8 @@
     "a message for the next child of that id is lost") \
   X(END_ON_ARRIVAL, "a child that ends right after its move does not release its old node", \
     "a finished job runs again") \
+  X(END_BEFORE_COMMIT, "a plain process that finishes with its new state has refused that state", \
+    "a finished job runs again") \
   X(END_ON_DEPARTURE, "the end of a child is dropped because it was arriving on another node", \
     "a finished job runs again") \
   X(END_WITHOUT_ROW, "the next instance runs beside one that waits for its row, and may end", \

@@ -8,6 +8,23 @@ local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or size(30, 400)
 local JOBS = 24
 local WINDOW_MS = 600 -- for the moves and the ends
 
+-- A plain process that finishes soon after it has taken over a state, or when it is told to.
+local function start_process(state)
+  local process = phub.process
+  return process.spawn_link(function()
+    local message = process.receive()
+    while message[2] == "send_handover_state" do
+      process.send(message[3], { "process_hub", "handover", message[4], { state = "last step", opts = message[5] } })
+      message = process.receive()
+    end
+    if message[2] == "handover" then
+      process.send(message[4].opts.confirmation_receiver, { "process_hub", "handover_confirmed", message[3] })
+      process.sleep(state.opening)
+    end
+    process.send(state.judge, state.id)
+  end)
+end
+
 local function setup(plan)
   local job = {}
   function job.start(state) return phub.gen_server.start_link(job, state) end
@@ -22,12 +39,15 @@ local function setup(plan)
     return phub.gen_server.stopping "normal"
   end
   function job.terminate(state) phub.process.sleep(state.closing) end
+  job.start_process = start_process
   package.loaded.job = job
   local tolerance = phub.strategy.partition_tolerance
   assert(phub.start_link {
     hub_id = "h",
     storage = plan.has_database and "postgresql://simulated/test" or nil,
-    migration_strategy = phub.strategy.migration[plan.migration] { handover = plan.handover },
+    migration_strategy = phub.strategy.migration[plan.migration] {
+      handover = plan.handover, confirm_handover = plan.confirms,
+    },
     partition_tolerance_strategy = plan.quorum and tolerance.static_quorum { quorum_size = plan.quorum },
   })
 end
@@ -42,7 +62,12 @@ local function start_jobs(jobs)
     local state = { id = job.id, judge = judge, kind = job.kind, opening = job.opening, closing = job.closing }
     local spec = { id = job.id, restart = "transient", start = { "job", "start", { state } } }
     spec.durable = job.kind == "durable"
-    assert(phub.call("h", spec, "work", { timeout = 30000 }))
+    if job.kind == "process" then
+      spec.start[2] = "start_process"
+      assert(phub.start_child("h", spec, { awaitable = true, timeout = 30000 }):await().status == "ok")
+    else
+      assert(phub.call("h", spec, "work", { timeout = 30000 }))
+    end
   end
 end
 
@@ -67,9 +92,10 @@ end
 
 -- A job may have missed its order, but not once it has finished.
 local function find_survivors()
-  local survivors = {}
+  local survivors, has_finished = {}, {}
   for _, id in ipairs(package.loaded.job.finished) do
-    if phub.child_lookup("h", id) then table.insert(survivors, id) end
+    if has_finished[id] or phub.child_lookup("h", id) then table.insert(survivors, id) end
+    has_finished[id] = true
   end
   return survivors, #package.loaded.job.finished
 end
@@ -83,11 +109,12 @@ local function draw(seed)
     event = pick("nothing", "drain", "join", "leave"), event_at = math.random(WINDOW_MS), jobs = {},
   }
   plan.handover = pick(true, false)
+  if plan.migration == "hot_swap" then plan.confirms = pick(true, false) end
   -- Replicas cannot commit without a quorum.
   plan.quorum = pick(nil, plan.has_database and 3 or 2)
   for i = 1, JOBS do
     local job = { id = "job" .. i, opening = pick(0, 0, 50), closing = pick(0, 20, 300), moves = {} }
-    job.kind = pick("plain", "plain", "saves", "durable")
+    job.kind = pick("plain", "plain", "saves", "durable", "process")
     for m = 1, math.random(0, 3) do job.moves[m] = { at = math.random(WINDOW_MS), to = math.random(4) } end
     job.ends_at = job.moves[1] and job.moves[1].at + pick(0, 5, 30, 100, 330) or math.random(WINDOW_MS)
     plan.jobs[i] = job

@@ -63,6 +63,12 @@ static int timer_start(ph_child *c, uint64_t ms) {
  * claim until it gets TAKEN, so that move goes on. A new node gives way on ABORT. */
 static void settle_move(ph_hub *h, ph_child *c, ph_move *m) {
   if (m->step == PH_AWAITS_ACKS && !PH_BROKEN(END_ON_ARRIVAL)) return;
+  if (ph__is_secret(c) && ph__is_ending(c)) {
+    ph__state_cancel(m);
+    ph__state_release(m);
+    ph__move_takes(h, m);
+    return;
+  }
   if (ph__is_departing(m) && ph__is_ending(c)) ph__move_says(m, PH_MOVE_ABORT, NULL);
   ph__move_end(h, m);
 }

@@ -2,8 +2,8 @@
  *
  * A child that ends by itself has ended, wherever it was about to go: its `restart` decides, as it
  * does without a move. Two exits are not the child's own. An instance that has read the hub's
- * signal only obeys, whatever its reason. One that has handed over its state, or has never run as
- * the child, does not speak for it. */
+ * signal only obeys, whatever its reason. One that has handed over its state, or has neither run
+ * as the child nor taken its state, does not speak for it. */
 #include "hub/internal.h"
 
 #define TO(name) (1u << PH_INSTANCE_##name)
@@ -113,7 +113,8 @@ static bool has_open_register(const ph_child *c) {
 /* A child that has arrived with its state runs before its old node has released the claim. */
 static bool awaits_first_claim(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  return s && s->handle.state == PH_HANDLE_OPENING && !s->was_open;
+  if (!s) return ph__move_of(c) && ph__arrives(ph__move_of(c));
+  return s->handle.state == PH_HANDLE_OPENING && !s->was_open;
 }
 
 /* An instance that is being stopped may have lost its start, or its register, to another one. */
@@ -136,6 +137,9 @@ static bool has_ended_child(ph_child *c, const ph_bytes *reason) {
 
 bool ph__instance_exited(ph_child *c, const ph_bytes *reason) {
   ph__saved_exited(c);
+  /* A plain process cannot be held until its move is over. A crash still refuses the state. */
+  bool has_finished_on_arrival = ph_reason_clean(reason) && ph__has_taken_state(c);
+  if (has_finished_on_arrival && !PH_BROKEN(END_BEFORE_COMMIT)) ph__instance_runs(c);
   bool has_ended = has_ended_child(c, reason);
   enter(c, PH_INSTANCE_NONE);
   return has_ended;

@@ -255,6 +255,17 @@ void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value) {
   say(h, to, &x);
 }
 
+static void taken(ph_hub *h, ph_fence *f) {
+  ph_move *m = PH_CONTAINER(f, ph_move, fence);
+  ph__move_says(m, PH_MOVE_TAKEN, NULL);
+  ph__move_end(h, m);
+}
+
+void ph__move_takes(ph_hub *h, ph_move *m) {
+  ph__move_awaits(m, PH_AWAITS_ACKS);
+  ph__fence(h, &m->fence, PH_ACTORS, taken);
+}
+
 void ph__move_answer(ph_hub *h, ph_member *to, const ph_moving *x, uint8_t word) {
   ph_moving y = *x;
   y.word = word;
@@ -289,6 +300,9 @@ static int wait_for_answer(ph_move *m) {
   return ph_timer_start(&h->sys->timers, &m->patience, ph_due(h->env, m->how.data_wait));
 }
 
+/* In place of a waiter's reference, it marks a state that needs no confirmation. */
+static const ph_ref UNCONFIRMED = 1;
+
 /* Ends a message to a process that is no gen_server. If it is to be answered it holds the process,
  * until then or for data_wait. */
 static int tell(ph_move *m, ph_msg *x, bool answered) {
@@ -301,7 +315,7 @@ static int tell(ph_move *m, ph_msg *x, bool answered) {
     return err;
   }
   x->holds = answered;
-  x->ref = m->ask.obj.ref;
+  x->ref = answered ? m->ask.obj.ref : UNCONFIRMED;
   ph_deliver(m->child->proc, x);
   return 0;
 }
@@ -442,10 +456,8 @@ end:
 }
 
 /* The answer may still be in the mailbox of the hub's process, so that is read first. */
-bool ph__has_sent_state(const ph_child *c) {
-  const ph_move *m = ph__move_of(c);
-  ph_hub *h = c->hub;
-  if (!m || m->step != PH_AWAITS_CAPTURE || c->proc->handover != PH_HANDS_MESSAGES) return false;
+static bool has_just_answered(const ph_move *m) {
+  ph_hub *h = m->hub;
   for (ph_msg *prev = NULL, *x; h->proc && (x = ph_unread(h->proc, prev));) {
     if (x->cls != PH_C_INFO) {
       prev = x;
@@ -455,4 +467,24 @@ bool ph__has_sent_state(const ph_child *c) {
     ph_msg_free(h->sys, x);
   }
   return m->ask.state == PH_W_WOKEN;
+}
+
+bool ph__has_sent_state(const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  bool was_asked = m && m->step == PH_AWAITS_CAPTURE && c->proc->handover == PH_HANDS_MESSAGES;
+  return was_asked && has_just_answered(m);
+}
+
+static bool has_unread_state(const ph_proc *p) {
+  for (const ph_msg *x = p->mailbox.head; x; x = x->next)
+    if (x->cls == PH_C_INFO && x->ref == UNCONFIRMED) return true;
+  return false;
+}
+
+bool ph__has_taken_state(const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  bool was_given = m && m->state && (m->step == PH_AWAITS_ALTER || m->step == PH_AWAITS_COMMIT);
+  if (!was_given || c->spec->durable || c->proc->handover != PH_HANDS_MESSAGES) return false;
+  if (m->answered) return !m->err && !has_unread_state(c->proc);
+  return has_just_answered(m);
 }

@@ -126,8 +126,10 @@ bool ph__is_standby(const ph_child *c); /* also after replication has ended */
 bool ph__delays_active(const ph_move *m);
 /* That node does not answer: moves there are given up, unless the child may run there already. */
 void ph__moves_avoid(ph_hub *h, const ph_nodeent *node);
-void ph__move_wake(ph_move *m);                                      /* the next turn looks at it */
-void ph__move_timer(ph_move *m, uint64_t ms);                        /* then it is late */
+void ph__move_wake(ph_move *m);               /* the next turn looks at it */
+void ph__move_timer(ph_move *m, uint64_t ms); /* then it is late */
+/* The old place hears TAKEN once every member knows of the child here. That ends the move. */
+void ph__move_takes(ph_hub *h, ph_move *m);
 void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value); /* to its peer */
 /* to a member, about a move that has no record here */
 void ph__move_answer(ph_hub *h, ph_member *to, const ph_moving *x, uint8_t word);
@@ -149,6 +151,9 @@ void ph__state_message(ph_hub *h, const ph_msg *m);
 /* True if the child's process is no gen_server, and has answered with a state that its move has yet
  * to receive. */
 bool ph__has_sent_state(const ph_child *c);
+/* True if the child's process is no gen_server, and works with the state of a move that is not
+ * over. */
+bool ph__has_taken_state(const ph_child *c);
 
 /* ---- loss.c */
 /* True if only a handover would keep the state of the child's process. */

@@ -128,18 +128,6 @@ static bool was_active(const ph_move *m) {
   return true;
 }
 
-static void taken(ph_hub *h, ph_fence *f) {
-  ph_move *m = PH_CONTAINER(f, ph_move, fence);
-  ph__move_says(m, PH_MOVE_TAKEN, NULL);
-  ph__move_end(h, m);
-}
-
-/* The old place hears that this instance works once every member knows. */
-static void takes(ph_hub *h, ph_move *m) {
-  ph__move_awaits(m, PH_AWAITS_ACKS);
-  ph__fence(h, &m->fence, PH_ACTORS, taken);
-}
-
 /* It has a process, and is the one that works from now on. */
 static void run(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
@@ -153,7 +141,7 @@ static void run(ph_hub *h, ph_move *m) {
   m->from_standby = false; /* the record may serve further moves */
   ph__event_started(c, NULL);
   ph__child_runs(h, c);
-  ph__is_local(m) ? keep(h, m) : takes(h, m);
+  ph__is_local(m) ? keep(h, m) : ph__move_takes(h, m);
 }
 
 static void adopted(ph_hub *h, ph_fence *f) {
@@ -376,7 +364,7 @@ static bool give(ph_hub *h, const ph_member *from, ph_child *c, const ph_moving 
 }
 
 /* The state of a holder that gives way reaches the instance here. One that only stood by has none.
- * If this one stood by, and the other one was active, it takes over: see `takes`.
+ * If this one stood by, and the other one was active, it takes over: see ph__move_takes.
  *
  * A sender that follows another leader may have a strategy without roles, and so work without one.
  * It is refused, and offers the state again when it has this hub's strategies. */
@@ -391,7 +379,7 @@ static void merge(ph_hub *h, ph_member *from, const ph_row *r, const ph_moving *
   ph_move *m = takes_over && !ph__move_of(c) ? ph__move_new(c, PH_MV_TAKEOVER, from->node) : NULL;
   if (m) {
     m->number = x->number;
-    takes(h, m);
+    ph__move_takes(h, m);
   } else {
     ph__move_answer(h, from, x, done ? PH_MOVE_TAKEN : PH_MOVE_REFUSED);
   }

@@ -90,6 +90,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_AFTER_STOP] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),
     [PH_BREAK_ENDED_READER] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),
     [PH_BREAK_END_ON_ARRIVAL] = TEST(ENDING, a_child_that_ends_as_it_arrives_has_ended),
+    [PH_BREAK_END_BEFORE_COMMIT] = TEST(ENDING, a_process_that_ends_with_its_new_state_has_ended),
     [PH_BREAK_END_ON_DEPARTURE] =
         TEST(ENDING, a_child_that_holds_its_row_ends_although_its_next_instance_runs),
     [PH_BREAK_END_WITHOUT_ROW] = TEST(ENDING, a_child_that_moves_on_before_it_holds_its_row_ends),

@@ -108,6 +108,25 @@ static void a_child_that_ends_as_it_arrives_has_ended(void **state) {
   finish_on(move_until("hot_swap handover=true", PH_FACT_RUNNING), 1);
 }
 
+static bool has_two_instances(hs *s, void *arg) {
+  (void)arg;
+  return s->running == 2;
+}
+
+static void a_process_that_ends_with_its_new_state_has_ended(void **state) {
+  (void)state;
+  hs *s = move_until("hot_swap handover=true", PH_FACT_ARRIVING);
+  assert_true(hs_until(s, has_two_instances, NULL, 10000));
+  hs_kid *k = PH_FIRST(hs_kid, &s->n[1].kids, list);
+  k->proc->handover = PH_HANDS_MESSAGES;
+  ph_hold(k->proc, false);
+  k->exits = true; /* after its first message */
+  hs_ms(s, 60000);
+  assert_int_equal(s->running, 0);
+  assert_int_equal(s->starts[MOVER], 2);
+  hs_free(s);
+}
+
 static void a_child_that_ends_as_it_departs_has_ended(void **state) {
   (void)state;
   hs *s = move_until("hot_swap handover=true", PH_FACT_ARRIVING);
@@ -179,6 +198,7 @@ int main(void) {
       cmocka_unit_test(a_child_obeys_a_hub_that_was_killed_during_its_start),
       cmocka_unit_test(an_end_in_a_database_counts_although_the_quorum_is_lost),
       cmocka_unit_test(a_child_that_ends_as_it_arrives_has_ended),
+      cmocka_unit_test(a_process_that_ends_with_its_new_state_has_ended),
       cmocka_unit_test(a_child_that_ends_as_it_departs_has_ended),
       cmocka_unit_test(a_child_that_holds_its_row_ends_although_its_next_instance_runs),
       cmocka_unit_test(a_child_that_moves_on_before_it_holds_its_row_ends),
