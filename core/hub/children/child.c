@@ -66,6 +66,7 @@ static void settle_move(ph_hub *h, ph_child *c, ph_move *m) {
   if (ph__is_secret(c) && ph__is_ending(c)) {
     ph__state_cancel(m);
     ph__state_release(m);
+    ph__move_says(m, PH_MOVE_PREPARED, NULL); /* so that the old node does not abort meanwhile */
     ph__move_takes(h, m);
     return;
   }

@@ -477,7 +477,7 @@ bool ph__has_sent_state(const ph_child *c) {
 
 static bool has_unread_state(const ph_proc *p) {
   for (const ph_msg *x = p->mailbox.head; x; x = x->next)
-    if (x->cls == PH_C_INFO && x->ref == UNCONFIRMED) return true;
+    if (x->cls == PH_C_INFO && x->form == PH_F_BYTES && x->ref == UNCONFIRMED) return true;
   return false;
 }
 
