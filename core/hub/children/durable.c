@@ -423,12 +423,19 @@ static bool has_handed_over(const ph_child *c, const ph_saver *s) {
          !c->proc && !s->ends && ph__handle_is_committed(&s->handle);
 }
 
+/* The holder for which this child defers its start may in turn be waiting for the row. */
+static bool blocks_rival(const ph_child *c, const ph_saver *s) {
+  bool defers = c->state == PH_CH_BACKOFF && c->extra->defers;
+  bool may_release = s->handle.backend->excludes && !s->ends && ph__handle_is_committed(&s->handle);
+  return defers && may_release && ph__has_rival(c->hub, c->row);
+}
+
 static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
   if (s->handle.is_stopped && ph__once_must_ask(c))
     ph__once_ask_to_stop(h, c, PH_CAUSE_STOP);
   else if (s->handle.is_stopped && ph__saved_ends(h, c, PH_CAUSE_STOP))
     ph__oom(h);
-  if (has_handed_over(c, s)) ph__saver_close(s);
+  if (has_handed_over(c, s) || blocks_rival(c, s)) ph__saver_close(s);
   if (c->state != PH_CH_RUNNING || c->reads || s->merging) return;
   if (ph__is_about_to_end(c) || ph__is_over(c)) return;
   if (c->extra->needs_other_code) {
