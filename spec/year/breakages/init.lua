@@ -28,7 +28,7 @@ breakages.all = {
     right = " or not is_from_outside(run.message) then",
     wrong = " then",
     entry = "full outboxes",
-    failure = "%(full outboxes%) has not happened",
+    failure = "impossible: drop %d+ came as",
   },
   {
     name = "key_stores_full_outbox", -- a repetition gets the refusal again
