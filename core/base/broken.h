@@ -261,6 +261,10 @@
     "a finished job runs again") \
   X(END_WITHOUT_ROW, "the next instance runs beside one that waits for its row, and may end", \
     "a finished job runs again") \
+  X(DEFERRED_ROW, "a child that defers its start to another holder keeps its row", \
+    "a child does not start") \
+  X(ARRIVAL_ASKS, "an arriving instance does not notice that its child has begun anew", \
+    "an unlisted instance remains") \
   X(HELD_END, "a node without a quorum releases the row of a child that has ended", \
     "a finished job runs again") \
   X(KILLED_HUB, "a child that was starting when its hub was killed ends of its own accord", \

@@ -427,7 +427,7 @@ static bool has_handed_over(const ph_child *c, const ph_saver *s) {
 static bool blocks_rival(const ph_child *c, const ph_saver *s) {
   bool defers = c->state == PH_CH_BACKOFF && c->extra->defers;
   bool may_release = s->handle.backend->excludes && !s->ends && ph__handle_is_committed(&s->handle);
-  return defers && may_release && ph__has_rival(c->hub, c->row);
+  return defers && may_release && ph__has_rival(c->hub, c->row) && !PH_BROKEN(DEFERRED_ROW);
 }
 
 static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {

@@ -278,7 +278,7 @@ bool ph__arrival_decides(ph_hub *h, ph_row *r) {
   const ph_fact *old = from ? ph__fact_find(r, from) : NULL;
   if (old) { /* the old place has it, */
     /* It answers ABORT if the child has crashed there, and has begun anew without this move. */
-    if (old->state != PH_FACT_STOPPING) ph__arrival_says(m);
+    if (old->state != PH_FACT_STOPPING && !PH_BROKEN(ARRIVAL_ASKS)) ph__arrival_says(m);
     bool in_vain = h->self.leaving && from->standing == PH_SEALED;
     if (in_vain)
       ph__child_stop(h, r->child); /* and will go on with it when it is back */

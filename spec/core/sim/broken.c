@@ -94,6 +94,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_END_ON_DEPARTURE] =
         TEST(ENDING, a_child_that_holds_its_row_ends_although_its_next_instance_runs),
     [PH_BREAK_END_WITHOUT_ROW] = TEST(ENDING, a_child_that_moves_on_before_it_holds_its_row_ends),
+    [PH_BREAK_DEFERRED_ROW] = TEST(ENDING, a_crashed_child_releases_its_row_to_a_waiting_holder),
+    [PH_BREAK_ARRIVAL_ASKS] = TEST(ENDING, an_arrival_ends_if_its_child_crashes_and_begins_anew),
     [PH_BREAK_HELD_END] = TEST(ENDING, an_end_in_a_database_counts_although_the_quorum_is_lost),
     [PH_BREAK_KILLED_HUB] = TEST(ENDING, a_child_obeys_a_hub_that_was_killed_during_its_start),
     [PH_BREAK_ROLLBACK_TIME] = TEST(ROLLBACK, it_takes_the_time_it_has),

@@ -192,6 +192,66 @@ static void a_child_that_moves_on_before_it_holds_its_row_ends(void **state) {
   for (uint64_t delay = 0; delay < 1000; delay += 200) end_during_second_move(delay);
 }
 
+static void pin_to(hs *s, int node, ph_pin *pin) {
+  ph_hub *h = s->n[node].hub;
+  const ph_row *r = hs_row(s, node, MOVER);
+  const char *name = s->n[node].name;
+  *pin = (ph_pin){.done = ignore_pin};
+  uint64_t due = ph_due(h->env, 10000);
+  assert_int_equal(ph_hub_pin(h, r->id, r->id_len, name, strlen(name), due, pin), 0);
+}
+
+static void crash_on(hs *s, int node) {
+  ph_proc *p = PH_FIRST(hs_kid, &s->n[node].kids, list)->proc;
+  ph_exit(p, ph_reason_get(p->sys, PH_REASON_KILLED));
+}
+
+/* The paused node hears of the crash and of the new start at once. */
+static void an_arrival_ends_if_its_child_crashes_and_begins_anew(void **state) {
+  (void)state;
+  hs *s = move_until("hot_swap handover=true", PH_FACT_RUNNING);
+  ph_pin there, back;
+  hs_ms(s, 2000);
+  hang_on(s, 1);
+  pin_to(s, 0, &there);
+  hs_ms(s, 2 * s->slow_start_ms);
+  assert_int_equal(s->running, 2);
+  pin_to(s, 1, &back);
+  hs_ms(s, 100);
+  hs_away(s, 0, 500);
+  crash_on(s, 1);
+  hs_ms(s, 30000);
+  assert_int_equal(s->running, 1);
+  hs_free(s);
+}
+
+static bool is_node_0_alone(hs *s, void *arg) {
+  (void)arg;
+  return s->n[0].hub->members.others == 0;
+}
+
+static void a_crashed_child_releases_its_row_to_a_waiting_holder(void **state) {
+  (void)state;
+  hs *s = move_until("cold_swap handover=true", PH_FACT_RUNNING);
+  ph_pin pin;
+  hs_ms(s, 2000);
+  pin_to(s, 0, &pin);
+  hs_ms(s, s->slow_start_ms / 2);
+  hs_cut(s, 0, 1, true);
+  hs_ms(s, s->hb_timeout - 1000);
+  hs_away(s, 1, 2000); /* so that node 0 claims the row first */
+  assert_true(hs_until(s, is_node_0_alone, NULL, 2000));
+  hs_ms(s, 20000);
+  while (s->live[0][MOVER]) {
+    crash_on(s, 0);
+    hs_ms(s, s->slow_start_ms + 50);
+  }
+  hs_cut(s, 0, 1, false);
+  hs_ms(s, 60000);
+  assert_int_equal(s->running, 1);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_instance_obeys_although_it_leaves_a_second_signal_unread),
@@ -202,6 +262,8 @@ int main(void) {
       cmocka_unit_test(a_child_that_ends_as_it_departs_has_ended),
       cmocka_unit_test(a_child_that_holds_its_row_ends_although_its_next_instance_runs),
       cmocka_unit_test(a_child_that_moves_on_before_it_holds_its_row_ends),
+      cmocka_unit_test(an_arrival_ends_if_its_child_crashes_and_begins_anew),
+      cmocka_unit_test(a_crashed_child_releases_its_row_to_a_waiting_holder),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
