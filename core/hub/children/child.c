@@ -63,7 +63,7 @@ static int timer_start(ph_child *c, uint64_t ms) {
  * claim until it gets TAKEN, so that move goes on. A new node gives way on ABORT. */
 static void settle_move(ph_hub *h, ph_child *c, ph_move *m) {
   if (m->step == PH_AWAITS_ACKS && !PH_BROKEN(END_ON_ARRIVAL)) return;
-  if (ph__is_secret(c) && ph__is_ending(c)) {
+  if (ph__is_secret(c) && ph__is_ending(c)) { /* a plain process has finished before COMMIT */
     ph__state_cancel(m);
     ph__state_release(m);
     ph__move_says(m, PH_MOVE_PREPARED, NULL); /* so that the old node does not abort meanwhile */

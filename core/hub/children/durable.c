@@ -329,8 +329,9 @@ bool ph__is_fenced(const ph_child *c) {
   return s && s->was_open && s->handle.state == PH_HANDLE_FENCED;
 }
 
-/* The next instance must read what this one saves last.
- * It must not take the row for which this one waits either, which needs that row to end. */
+/* A child that saves cannot overlap: the next instance must read what this one saves last.
+ * Nor can one that may end by itself and still waits for its row. The next instance could claim
+ * the row first, and this one could then not commit its end. */
 bool ph__may_overlap(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
   bool holds_row = s && s->handle.state == PH_HANDLE_OPEN;

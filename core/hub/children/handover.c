@@ -300,7 +300,7 @@ static int wait_for_answer(ph_move *m) {
   return ph_timer_start(&h->sys->timers, &m->patience, ph_due(h->env, m->how.data_wait));
 }
 
-/* In place of a waiter's reference, it marks a state that needs no confirmation. */
+/* The `ref` of a handover message that needs no confirmation. has_unread_state looks for it. */
 static const ph_ref UNCONFIRMED = 1;
 
 /* Ends a message to a process that is no gen_server. If it is to be answered it holds the process,

@@ -277,7 +277,8 @@ bool ph__arrival_decides(ph_hub *h, ph_row *r) {
   const ph_member *from = ph__move_peer(m);
   const ph_fact *old = from ? ph__fact_find(r, from) : NULL;
   if (old) { /* the old place has it, */
-    /* It answers ABORT if the child has crashed there, and has begun anew without this move. */
+    /* The child may have crashed and restarted there, which has ended the move. So this node
+     * repeats its last message, and the old node answers ABORT in that case. */
     if (old->state != PH_FACT_STOPPING && !PH_BROKEN(ARRIVAL_ASKS)) ph__arrival_says(m);
     bool in_vain = h->self.leaving && from->standing == PH_SEALED;
     if (in_vain)

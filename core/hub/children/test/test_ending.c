@@ -164,23 +164,29 @@ static void ignore_pin(ph_pin *p) {
   (void)p;
 }
 
+static void pin_to(hs *s, int node, ph_pin *pin) {
+  ph_hub *h = s->n[node].hub;
+  const ph_row *r = hs_row(s, node, MOVER);
+  const char *name = s->n[node].name;
+  *pin = (ph_pin){.done = ignore_pin};
+  uint64_t due = ph_due(h->env, 10000);
+  assert_int_equal(ph_hub_pin(h, r->id, r->id_len, name, strlen(name), due, pin), 0);
+}
+
 /* The second move begins when the first instance has exited, which is `delay` ms after the pin. */
 static void end_during_second_move(uint64_t delay) {
   hs *s = move_until("hot_swap", PH_FACT_ARRIVING);
   hs_kid *holder = hang_on(s, 0);
   hs_ms(s, 2 * s->slow_start_ms);
   hs_kid *k = begin_to_end_on(s, 1);
-  const char *third = s->n[hs_add(s)].name;
+  int third = hs_add(s);
   hs_ms(s, 1000);
-  ph_hub *h = s->n[1].hub;
-  const ph_row *r = hs_row(s, 1, MOVER);
-  ph_pin pin = {.done = ignore_pin};
-  uint64_t due = ph_due(h->env, 10000);
-  assert_int_equal(ph_hub_pin(h, r->id, r->id_len, third, strlen(third), due, &pin), 0);
+  ph_pin pin;
+  pin_to(s, third, &pin);
   hs_ms(s, delay);
   ph_exit(holder->proc, ph_reason_get(holder->proc->sys, PH_REASON_KILLED));
   hs_ms(s, 2 * s->slow_start_ms);
-  ph_exit(k->proc, ph_reason_get(h->sys, PH_REASON_NORMAL));
+  ph_exit(k->proc, ph_reason_get(k->proc->sys, PH_REASON_NORMAL));
   hs_ms(s, 60000);
   assert_int_equal(s->running, 0);
   hs_free(s);
@@ -190,15 +196,6 @@ static void end_during_second_move(uint64_t delay) {
 static void a_child_that_moves_on_before_it_holds_its_row_ends(void **state) {
   (void)state;
   for (uint64_t delay = 0; delay < 1000; delay += 200) end_during_second_move(delay);
-}
-
-static void pin_to(hs *s, int node, ph_pin *pin) {
-  ph_hub *h = s->n[node].hub;
-  const ph_row *r = hs_row(s, node, MOVER);
-  const char *name = s->n[node].name;
-  *pin = (ph_pin){.done = ignore_pin};
-  uint64_t due = ph_due(h->env, 10000);
-  assert_int_equal(ph_hub_pin(h, r->id, r->id_len, name, strlen(name), due, pin), 0);
 }
 
 static void crash_on(hs *s, int node) {
