@@ -5,6 +5,7 @@ local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local log_keeper = require "spec.support.log_keeper"
 local os_process = require "spec.support.os_process"
+local seed_random = require "spec.support.seed_random"
 
 local CHILDREN = 20
 
@@ -115,6 +116,7 @@ describe("hubs with storages", function()
   end)
 
   it("lose nothing with one disk that is torn, and then one that is damaged", function()
+    seed_random()
     start_and_cut(3, 1)
     local log = folders.read(disks[1] .. "/hub.db-wal")
     folders.write(disks[1] .. "/hub.db-wal", log:sub(1, math.random(#log // 2, #log - 1)))

@@ -46,10 +46,12 @@ local function new_program()
   return folder .. "/app.lua", set_tax
 end
 
+-- With its key, the call is sent again if the actor's node has just been killed.
 local function call(node, path, method, value)
+  local key = ("%016x"):format(math.random(0))
   node:run(function()
     local kind, name = path:match "(%w+)/(%w+)"
-    local ref = phub.actor(kind)(name, { timeout = 60000 })
+    local ref = phub.actor(kind)(name, { timeout = 60000, key = key })
     _G.assert(ref[method](ref, value))
   end)
 end

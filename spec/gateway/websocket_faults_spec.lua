@@ -2,6 +2,7 @@
 -- timeout: 600
 -- Three real nodes under load from WebSockets (socket_peer.py), through kills, pauses and a rolling restart.
 local gateway = require "spec.support.gateway"
+local seed_random = require "spec.support.seed_random"
 local websocket = require "spec.support.websocket"
 
 local ROUNDS = os.getenv "PHUB_SPEC_FULL" and 6 or 1
@@ -10,6 +11,7 @@ describe("over WebSockets to three nodes that fail,", function()
   after_each(gateway.finish)
 
   it("each keyed call takes effect once and in order, and each gap in the events is reported", function()
+    seed_random()
     local nodes = gateway.cluster(websocket.APP)
     local load = websocket.python("load", nodes[1].url, nodes[2].url, nodes[3].url)
     local function await_progress()

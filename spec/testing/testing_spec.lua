@@ -476,6 +476,19 @@ describe("testing.seeds", function()
     assert.matches("hub scores: child ann runs\n.*2   %-%- is killed\n", said)
   end)
 
+  it("repeats what the test itself draws from math.random, and leaves later draws to chance", function()
+    local function draws(n, first)
+      local drawn = {}
+      testing.seeds(n, function(seed) drawn[seed] = math.random(0) end, first)
+      drawn.later = math.random(0)
+      return drawn
+    end
+    local both, alone = draws(2, 1), draws(1, 2)
+    assert.equal(both[2], alone[2])
+    assert.not_equal(both[1], both[2])
+    assert.not_equal(both.later, alone.later)
+  end)
+
   it("keeps busted's failures", function()
     local ok, err = pcall(testing.seeds, 1, function() assert.equal(1, 2) end, 1)
     assert.is_false(ok)

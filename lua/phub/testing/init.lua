@@ -127,7 +127,7 @@ local function name_seed(err, seed)
 end
 
 --- Calls fn(seed) with n seeds in a row, which clusters in it have by default. An error ends that, and names the seed.
---- With PHUB_SEED=17 in the environment that seed is the only one.
+--- The seed also decides what `fn` draws from math.random. With PHUB_SEED=17 in the environment it is the only seed.
 ---@param n integer
 ---@param fn fun(seed: integer)
 ---@param first? integer  default: PHUB_FIRST_SEED in the environment, else 1
@@ -137,9 +137,12 @@ function testing.seeds(n, fn, first)
   first = first or default_first
   if math.type(first) ~= "integer" then schema.argerror(3, "seeds", "integer", first) end
   for seed = chosen or first, chosen or first + n - 1 do
+    local later_seed = math.random(0) -- so that draws after the test do not depend on its seed
+    math.randomseed(seed)
     current = seed
     local ok, err = pcall(fn, seed)
     current = nil
+    math.randomseed(later_seed)
     if not ok then error(name_seed(err, seed), 0) end
   end
 end
