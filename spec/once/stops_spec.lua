@@ -62,6 +62,30 @@ for storage, options in pairs(once.storages) do
       end)
     end
 
+    it("delivers a cast once if its reply comes while the next child takes over", function()
+      local BUSY_MS = 200
+      for ms = 0, 40, 4 do
+        local c <close> = once.placed(lingering, nil, options)
+        c:set_delays { network = 1, sync = 10 }
+        c[1]:run(function()
+          local idle_at = process.now() + BUSY_MS
+          for i = 1, 100 do -- lookups get between two writes to the database
+            process.spawn(function()
+              process.sleep(BUSY_MS + i)
+              phub.call("h", "absent " .. i, { "get" })
+            end)
+          end
+          assert(once.cast("b", "add", 0, BUSY_MS))
+          once.call("a", "pay")
+          phub.stop_child("h", "a")
+          process.sleep(idle_at + ms - process.now())
+          phub.call("h", next_spec(), { "get" }) -- fails if the stop is over while it waits
+        end)
+        c:sleep(10000)
+        assert.same({ ms = ms, n = 1 }, { ms = ms, n = c:state "b".n })
+      end
+    end)
+
     it("finishes if the target of its cast sends it a call and a cast with a spec without exactly_once", function()
       local c <close> = once.placed(function(code)
         lingering(code)

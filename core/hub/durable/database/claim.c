@@ -124,15 +124,19 @@ static void retry(ph_hub *h, claim *c) {
   ph__query_later(h, &c->query, &c->tries, RETRY_MS);
 }
 
-/* A deletion stands for all writes before it. */
+/* A deletion stands for all writes before it. A renewal follows them, because the next child
+ * inherits the records. */
 static void advance(ph_hub *h, claim *c) {
   const ph_handle *handle = c->handle;
+  bool has_unsaved_changes = c->changed > handle->committed;
   if (c->step != HOLDS) return;
-  if (handle->removes)
-    submit(h, c, handle->successor.spec ? PH_DB_RENEW : PH_DB_DELETE);
+  if (handle->removes && !handle->successor.spec)
+    submit(h, c, PH_DB_DELETE);
+  else if (handle->removes)
+    submit(h, c, has_unsaved_changes ? kind_of_save(c) : PH_DB_RENEW);
   else if (c->respecced > c->spec_stored)
     submit(h, c, PH_DB_RESPEC);
-  else if (c->changed > handle->committed)
+  else if (has_unsaved_changes)
     submit(h, c, kind_of_save(c));
   else if (!ph__handle_is_committed(handle))
     submit(h, c, PH_DB_CHECK);
