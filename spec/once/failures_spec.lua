@@ -176,6 +176,31 @@ for name, fields in pairs { exactly_once = {}, durable = { exactly_once = false 
   end)
 end
 
+-- A sender that gives up a call kills its courier, which would otherwise go on to deliver that call.
+describe("the signal kill", function()
+  it("reaches a local process while memory is short", function()
+    local VICTIMS = 100
+    local c <close> = once.cluster(nil, { nodes = 1 })
+    c[1]:run(function()
+      once.node.signals = 0
+      for _ = 1, VICTIMS do
+        local victim = process.spawn(process.sleep, math.huge)
+        process.spawn(function()
+          process.sleep(1000)
+          local has_returned, is_sent
+          repeat has_returned, is_sent = pcall(process.kill, victim, "kill") until has_returned
+          if is_sent then once.node.signals = once.node.signals + 1 end
+        end)
+      end
+    end)
+    c:sleep(900)
+    c[1]:refuse_memory(0.1)
+    c:sleep(200)
+    c[1]:refuse_memory(0)
+    assert.equal(VICTIMS, c[1]:run(function() return once.node.signals end))
+  end)
+end)
+
 describe("a checkpoint that fails for lack of memory", function()
   it("ends the instance, whose changes of records are lost", function()
     local c <close> = once.placed(nil, { a = 2 })

@@ -470,10 +470,18 @@ int lph_pack_tree(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path, 
   return rc;
 }
 
+static bool is_kill(lua_State *L, int idx) {
+  size_t n;
+  const char *text = lua_type(L, idx) == LUA_TSTRING ? lua_tolstring(L, idx, &n) : NULL;
+  return text && ph_same(text, n, "kill", strlen("kill"));
+}
+
+/* "kill" needs no memory, so killing a local process cannot fail. */
 ph_bytes *lph_pack_reason(lph_ctx *ctx, lua_State *L, int idx, char *path, size_t path_size,
                           int *err) {
   *err = 0;
   if (lua_isnoneornil(L, idx)) return ph_bytes_ref(ph_reason_get(ctx->sys, PH_REASON_NORMAL));
+  if (is_kill(L, idx)) return ph_bytes_ref(ph_reason_get(ctx->sys, PH_REASON_KILL));
   ph_buf b;
   ph_buf_init(&b, ctx->env);
   *err = lph_pack(ctx, L, idx, &b, path, path_size);

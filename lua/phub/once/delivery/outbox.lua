@@ -380,7 +380,7 @@ end
 function outbox.interrupt(self, item, decide)
   local queue = self.queues[queue_name(item.message)]
   if not queue or queue[queue.first] ~= item then return end
-  core.kill(queue.courier, "kill")
+  assert(core.kill(queue.courier, "kill"))
   local result = decide()
   if not self:is_alive() then return end
   if result then finish(self, queue, item, result) end
