@@ -124,7 +124,8 @@ static ph_key find_row(lph_ctx *ctx, lua_State *L, ph_key prefix) {
   ph_buf *b = &ctx->packed;
   ph_buf_reset(b);
   ph_w_bin(b, name, length);
-  return b->oom ? (ph_key){0} : ph_child_record(c, (ph_key){ph_buf_at(b), ph_buf_size(b)});
+  if (b->oom) return (ph_key){0};
+  return ph_child_record(c, (ph_key){ph_buf_at(b), ph_buf_size(b)});
 }
 
 /* Pushes the value in a row's record. False if that is damaged, or has not this version (0: any).
