@@ -187,6 +187,22 @@ describe("a plain resume", function()
     end)
     spin(function() return done:is_done() end)
   end)
+
+  it("cannot continue a coroutine that has just ended its process", inside(function()
+    local exiting
+    process.spawn(function()
+      start(coroutine.resume, function()
+        process.sleep(1)
+        exiting = coroutine.running()
+        process.exit "shutdown"
+        return "went on"
+      end)
+      process.sleep(math.huge)
+    end)
+    repeat process.yield() until exiting
+    local _, outcome = coroutine.resume(exiting)
+    assert.matches("cannot continue a coroutine whose process has ended", outcome)
+  end))
 end)
 
 describe("a caller that waits along", function()

@@ -16,7 +16,7 @@ local HISTORIES = os.getenv "PHUB_SPEC_FULL" and 5000 or math.max(40, 200 // SLO
 local SLOTS, DRIVERS, ACTIONS = 4, 3, 25
 local LOST = "cannot resume with arguments: the coroutine waits in phub, and they would be lost"
 local REFUSALS = { ["cannot resume non-suspended coroutine"] = true, ["cannot resume dead coroutine"] = true }
-local ORPHANED = "cannot continue a wait whose process has ended"
+local ORPHANED = "whose process has ended"
 
 local History = {}
 History.__index = History
@@ -82,6 +82,7 @@ function steps.exit(self, job)
   if process.self() == self.main then return end
   job.may_lose = true
   process.exit "shutdown"
+  self:check(job.is_wild, "a coroutine continued after its exit")
 end
 
 local STEPS = { "wait", "wait", "wait", "wait", "wait", "wait", "yield", "yield", "yield", "iterate", "iterate" }

@@ -239,8 +239,15 @@ bool lph_exiting(lph_ctx *ctx) {
   return p && p->killed && t->proc != &ctx->main_proc && ph_proc_find(ctx->sys, p->pid);
 }
 
+/* Until the end of its process closes the coroutine, another process may resume it. */
+static int resumed_after_exit(lua_State *L, int status, lua_KContext k) {
+  (void)status, (void)k;
+  if (lph_exiting(lph_of(L))) return lph_yield_exit(L);
+  return luaL_error(L, "cannot continue a coroutine whose process has ended");
+}
+
 int lph_yield_exit(lua_State *L) {
-  if (lua_isyieldable(L)) return lua_yield(L, 0);
+  if (lua_isyieldable(L)) return lua_yieldk(L, 0, 0, resumed_after_exit);
   return lph_raise(L, PH_EEXIT, "the process has to end");
 }
 
