@@ -201,6 +201,28 @@ describe("the signal kill", function()
   end)
 end)
 
+describe("a child that has ended", function()
+  it("goes away although there was no memory for its last timer", function()
+    local c <close> = once.placed(function(code)
+      function code.leave()
+        assert(once.cast("b", "add", 1, 100))
+        return gen_server.stopping("normal", true)
+      end
+    end)
+    c:call("a", "leave")
+    c[2]:run(function()
+      local send_after = core.send_after
+      function core.send_after()
+        core.send_after = send_after
+        return nil, core.error("no_memory", "out of memory")
+      end
+    end)
+    c:sleep(20000)
+    assert.is_nil((c[1]:run(phub.get_pid, "h", "a")))
+    assert.equal(1, c:state "b".n)
+  end)
+end)
+
 describe("a checkpoint that fails for lack of memory", function()
   it("ends the instance, whose changes of records are lost", function()
     local c <close> = once.placed(nil, { a = 2 })

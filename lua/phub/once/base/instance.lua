@@ -322,7 +322,8 @@ function Instance:schedule_tick(at)
   if self.tick_timer and self.tick_at <= (at or now + TICK_MS) then return end
   at = math.min(at or now + TICK_MS, self.tick_at or math.huge)
   if self.tick_timer and not core.cancel_timer(self.tick_timer) then return end
-  self.tick_at, self.tick_timer = at, core.send_after(math.max(at - now, 0), self.pid, values.envelope { op = "tick" })
+  self.tick_at = at
+  self.tick_timer = assert(core.send_after(math.max(at - now, 0), self.pid, values.envelope { op = "tick" }))
 end
 
 --- Calls fn(...). An error, such as a lack of memory, may leave records half changed, so it kills the instance.
