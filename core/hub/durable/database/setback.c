@@ -94,7 +94,7 @@ ph_list *ph__setback_queue(const ph_hub *h, ph_key id) {
   return x ? &x->writes : NULL;
 }
 
-/* No later write depends on these, and a stop must get past a state that the server rejects. */
+/* No queued write depends on these, and a stop must get past a state that the server rejects. */
 static bool may_be_overtaken(const ph_query *q) {
   return q->op.kind == PH_DB_SAVE || q->op.kind == PH_DB_KEEP || q->op.kind == PH_DB_CLAIM;
 }
