@@ -1,4 +1,6 @@
 -- Who continues a coroutine after its wait, and so gets its values. shared_coroutines_spec.lua has random histories.
+local lua_resume = coroutine.resume -- as a library keeps it that was loaded before phub
+
 local phub = require "phub"
 local inside = require "spec.support.inside"
 local SLOWER = require "spec.support.slower"
@@ -188,21 +190,45 @@ describe("a plain resume", function()
     spin(function() return done:is_done() end)
   end)
 
-  it("cannot continue a coroutine that has just ended its process", inside(function()
-    local exiting
-    process.spawn(function()
-      start(coroutine.resume, function()
-        process.sleep(1)
-        exiting = coroutine.running()
-        process.exit "shutdown"
-        return "went on"
+  local function call(fn, ...) return fn(...) end
+  local function call_with_handler(fn, ...) return xpcall(fn, tostring, ...) end
+
+  for name, protect in pairs { ["a call"] = call, pcall = pcall, xpcall = call_with_handler } do
+    it("finds a coroutine dead that has just ended its process inside " .. name, inside(function()
+      local exiting
+      local closed = future.new()
+      process.spawn(function()
+        start(coroutine.resume, function()
+          local _ <close> = on_close(function() closed:resolve(true) end)
+          process.sleep(1)
+          exiting = coroutine.running()
+          protect(process.exit, "shutdown")
+          return "went on"
+        end)
+        process.sleep(math.huge)
       end)
-      process.sleep(math.huge)
-    end)
-    repeat process.yield() until exiting
-    local _, outcome = coroutine.resume(exiting)
-    assert.matches("cannot continue a coroutine whose process has ended", outcome)
-  end))
+      repeat process.yield() until exiting
+      assert.equal("dead", coroutine.status(exiting))
+      assert.same({ false, "cannot resume dead coroutine" }, { coroutine.resume(exiting) })
+      assert.is_true(closed:await())
+    end))
+
+    it("by Lua's original function unwinds a coroutine that has ended its process inside " .. name, inside(function()
+      local went_on = false
+      local counted = future.new()
+      process.spawn(function()
+        local co = coroutine.create(function()
+          protect(process.exit, "shutdown")
+          went_on = true
+        end)
+        local resumes = 0
+        while resumes < 100 and lua_resume(co) do resumes = resumes + 1 end
+        counted:resolve(resumes)
+      end)
+      assert.is_true(counted:await() < 100)
+      assert.is_false(went_on)
+    end))
+  end
 end)
 
 describe("a caller that waits along", function()

@@ -16,7 +16,7 @@ local HISTORIES = os.getenv "PHUB_SPEC_FULL" and 5000 or math.max(40, 200 // SLO
 local SLOTS, DRIVERS, ACTIONS = 4, 3, 25
 local LOST = "cannot resume with arguments: the coroutine waits in phub, and they would be lost"
 local REFUSALS = { ["cannot resume non-suspended coroutine"] = true, ["cannot resume dead coroutine"] = true }
-local ORPHANED = "whose process has ended"
+local ORPHANED = "cannot continue a wait whose process has ended"
 
 local History = {}
 History.__index = History
@@ -78,10 +78,16 @@ function steps.raise(self, job, depth)
   if depth == 0 then error(self:offer(job), 0) end
 end
 
+local EXITS = {
+  function() process.exit "shutdown" end,
+  function() pcall(process.exit, "shutdown") end,
+  function() xpcall(process.exit, tostring, "shutdown") end,
+}
+
 function steps.exit(self, job)
   if process.self() == self.main then return end
   job.may_lose = true
-  process.exit "shutdown"
+  pick(EXITS)()
   self:check(job.is_wild, "a coroutine continued after its exit")
 end
 

@@ -202,6 +202,7 @@ static resumed resume_first(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs
                             lph_manner manner) {
   lph_suspension why = lua_status(co) == LUA_YIELD ? lph_suspension_of(ctx, co) : LPH_CO_YIELDED;
   if (why == LPH_CO_WAITS) return poll_waiting(L, ctx, co, nargs, manner);
+  if (why == LPH_CO_EXITED) return fail(L, "cannot resume dead coroutine");
   if (why != LPH_CO_YIELDED) return resume_busy(L, ctx, co, nargs, manner);
   if (nargs) {
     if (!lua_checkstack(co, nargs)) return fail(L, "too many arguments to resume");
@@ -371,7 +372,10 @@ int lph_wrap(lua_State *L) {
 static const char *state_of(lua_State *L, lph_ctx *ctx, lua_State *co) {
   lua_Debug ar;
   if (L == co) return "running";
-  if (lua_status(co) == LUA_YIELD) return is_suspended(ctx, co) ? "suspended" : "normal";
+  if (lua_status(co) == LUA_YIELD) {
+    if (lph_suspension_of(ctx, co) == LPH_CO_EXITED) return "dead";
+    return is_suspended(ctx, co) ? "suspended" : "normal";
+  }
   if (lua_status(co) != LUA_OK) return "dead";
   if (lua_getstack(co, 0, &ar)) return "normal";
   return lua_gettop(co) == 0 ? "dead" : "suspended";

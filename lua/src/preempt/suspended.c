@@ -4,6 +4,7 @@
 /* ---- Marks */
 
 static const char in_use_key = 0;
+static const char exited_key = 0;
 
 lua_CFunction lph_innermost_function(lua_State *co) {
   lua_Debug ar;
@@ -24,7 +25,7 @@ bool lph_is_active(lua_State *co) {
 static const void *mark_of(lua_State *co) {
   if (lua_gettop(co) == 0) return NULL;
   const void *top = lua_touserdata(co, -1);
-  bool is_mark = top == &lph_waiting_key || top == &in_use_key;
+  bool is_mark = top == &lph_waiting_key || top == &in_use_key || top == &exited_key;
   return is_mark && lph_innermost_function(co) ? top : NULL;
 }
 
@@ -34,6 +35,10 @@ void lph_mark_in_use(lua_State *co) {
 
 void lph_unmark_in_use(lua_State *co) {
   if (mark_of(co) == &in_use_key) lua_pop(co, 1);
+}
+
+void lph_mark_exited(lua_State *co) {
+  lua_pushlightuserdata(co, (void *)&exited_key);
 }
 
 int lph_yield_waiting(lua_State *L, const lph_task *t, lua_KContext ctx, lua_KFunction k) {
@@ -60,8 +65,10 @@ bool lph_is_preempted(const lph_ctx *ctx, lua_State *co) {
 
 lph_suspension lph_suspension_of(const lph_ctx *ctx, lua_State *co) {
   const void *mark = mark_of(co);
-  if (mark) return mark == &lph_waiting_key ? LPH_CO_WAITS : LPH_CO_IN_USE;
+  if (mark == &lph_waiting_key) return LPH_CO_WAITS;
+  if (mark == &in_use_key) return LPH_CO_IN_USE;
   if (ctx->some_known && lph_is_task(ctx, co)) return LPH_CO_IN_USE;
+  if (mark == &exited_key) return LPH_CO_EXITED;
   return ctx->preempted && lph_is_preempted(ctx, co) ? LPH_CO_PREEMPTED : LPH_CO_YIELDED;
 }
 

@@ -14,6 +14,7 @@ typedef enum lph_suspension {
   LPH_CO_YIELDED,  /* by the program's own yield */
   LPH_CO_WAITS,    /* it has yielded phub.future.waiting */
   LPH_CO_IN_USE,   /* it is a task's own, or its caller waits with it: "normal" to the program */
+  LPH_CO_EXITED,   /* it has ended its process: "dead" to the program */
   LPH_CO_PREEMPTED /* it, or a coroutine that it has resumed */
 } lph_suspension;
 
@@ -24,6 +25,7 @@ lua_CFunction lph_innermost_function(lua_State *co); /* NULL: it is not a C func
 
 void lph_mark_in_use(lua_State *co);
 void lph_unmark_in_use(lua_State *co);
+void lph_mark_exited(lua_State *co);
 /* Yields from L, the coroutine of a FOREIGN task, to whoever has resumed that; then k goes on, with
  * a mark on the top of the stack unless the coroutine is a thread of some loop. */
 int lph_yield_waiting(lua_State *L, const lph_task *t, lua_KContext ctx, lua_KFunction k);

@@ -239,16 +239,17 @@ bool lph_exiting(lph_ctx *ctx) {
   return p && p->killed && t->proc != &ctx->main_proc && ph_proc_find(ctx->sys, p->pid);
 }
 
-/* Until the end of its process closes the coroutine, another process may resume it. */
-static int resumed_after_exit(lua_State *L, int status, lua_KContext k) {
+static int raise_exit(lua_State *L, int status, lua_KContext k) {
   (void)status, (void)k;
-  if (lph_exiting(lph_of(L))) return lph_yield_exit(L);
-  return luaL_error(L, "cannot continue a coroutine whose process has ended");
+  return lph_raise(L, PH_EEXIT, "the process has to end");
 }
 
+/* From here on the coroutine is dead to the program, although it is closed only later.
+ * Lua's own resume ignores the mark, and then unwinds the coroutine. */
 int lph_yield_exit(lua_State *L) {
-  if (lua_isyieldable(L)) return lua_yieldk(L, 0, 0, resumed_after_exit);
-  return lph_raise(L, PH_EEXIT, "the process has to end");
+  if (!lua_isyieldable(L) || !lua_checkstack(L, 1)) return raise_exit(L, LUA_OK, 0);
+  lph_mark_exited(L);
+  return lua_yieldk(L, 0, 0, raise_exit);
 }
 
 /* ---- What makes coroutines known --------------------------------------------------------------
