@@ -127,9 +127,9 @@ static void retry(ph_hub *h, claim *c) {
 /* A deletion stands for all writes before it. A renewal follows them, because the next child
  * inherits the records. */
 static void advance(ph_hub *h, claim *c) {
+  if (c->step != HOLDS) return; /* a claim that releases its row has no handle */
   const ph_handle *handle = c->handle;
   bool has_unsaved_changes = c->changed > handle->committed;
-  if (c->step != HOLDS) return;
   if (handle->removes && !handle->successor.spec)
     submit(h, c, PH_DB_DELETE);
   else if (handle->removes)
