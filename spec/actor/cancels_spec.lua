@@ -98,6 +98,34 @@ describe("a cancel", function()
     end)
   end
 
+  -- An owner or a map that continues from an older state still has the start in its outbox.
+  it("also reaches the run that a repeated start begins", function()
+    local w <close> = workshop.new({ work = function()
+      post "begun"
+      process.sleep(86400000)
+    end }, function() return {} end)
+    w.node:run(function()
+      local jobs, once = require "phub.actor.tasks.jobs", require "phub.once"
+      local start, cancel = jobs.start, once.cancel
+      function jobs.start(id, job)
+        start(id, job)
+        function once.cancel(...)
+          start(id, job)
+          return cancel(...)
+        end
+      end
+    end)
+    w:start("a", "work")
+    w:sleep(5000)
+    w:cancel "a"
+    w:sleep(60000)
+    assert.same({}, w.node:run(function()
+      local ids = {}
+      for id in pairs(require "phub".process_list "actors") do ids[#ids + 1] = id:match "^_task.*" end
+      return ids
+    end))
+  end)
+
   it("does not end the retries of a request that was sent", function()
     local w <close> = workshop.new({ work = function() WAITS["an unsent request"](true) end },
       function(_, n) return { status = n == 1 and 503 or 200, unsent = n > 1 and n < 9 } end)

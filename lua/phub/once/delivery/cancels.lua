@@ -58,14 +58,16 @@ local function deliver(hub, id, cause, has_begun)
   return answer == "saved" or answer == "empty" and has_begun
 end
 
---- One attempt. True if the target has saved the cancel, or has ended.
+--- One attempt. True if the target has saved the cancel or has ended, and no cast of the sender can start it again.
 ---@param self phub.once.instance
 ---@param message phub.once.message
 ---@return boolean
 function cancels.transmit(self, message)
   local hub, id = message.hub, values.id_of(message.to)
-  local has_begun = self.queues[values.address(hub, id)] == nil
-  return self:checkpoint() and deliver(hub, id, (core.once_unpack(message.body)), has_begun)
+  local queue = self.queues[values.address(hub, id)]
+  local may_start_again = queue ~= nil and (queue.count or 0) > 0
+  local is_delivered = self:checkpoint() and deliver(hub, id, (core.once_unpack(message.body)), queue == nil)
+  return is_delivered and not may_start_again
 end
 
 --- The targets of the cancels that are still in the outbox.
