@@ -1,4 +1,5 @@
 -- Start functions for the specs' children, and one server for all of them.
+local future = require "phub.future"
 local gen_server = require "phub.gen_server"
 local process = require "phub.process"
 local node = require "phub.node"
@@ -111,10 +112,14 @@ end
 
 --- One that takes no notice of the signal to stop.
 function children.deaf()
-  return process.spawn_link(function()
+  local traps_exits = future.new()
+  local pid = process.spawn_link(function()
     process.trap_exit(true)
+    traps_exits:resolve(true)
     while true do process.receive() end
   end)
+  traps_exits:await(math.huge)
+  return pid
 end
 
 children.not_a_function = "text"
