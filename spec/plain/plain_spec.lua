@@ -1,4 +1,5 @@
 -- extra: a random suite
+-- skip: valgrind (a simulated node that is killed runs no finalizers, so their memory counts as lost)
 -- The parts of `make plain` whose mistakes would let it pass in silence.
 local codes = require "spec.plain.checks.codes"
 local entries = require "spec.plain.entries"
