@@ -119,6 +119,7 @@ describe("a cancel", function()
     w:sleep(5000)
     w:cancel "a"
     w:sleep(60000)
+    assert.equal("begun begun", w:bodies())
     assert.same({}, w.node:run(function()
       local ids = {}
       for id in pairs(require "phub".process_list "actors") do ids[#ids + 1] = id:match "^_task.*" end
