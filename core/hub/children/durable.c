@@ -142,10 +142,17 @@ bool ph_child_is_durable(const ph_child *c) {
   return c->spec->durable;
 }
 
+/* A claim waits until no other node holds the child. With replicas, that need never happen.
+ * A custom strategy can add them while the claim waits. */
+static bool cannot_claim(const ph_hub *h, const ph_saver *s) {
+  bool has_yet_to_open = is_closed(s) || s->handle.state == PH_HANDLE_OPENING;
+  return has_yet_to_open && !ph_hub_is_single(h);
+}
+
 int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
   ph_hub *h = c->hub;
   ph_saver *s = ph__saver_of(c);
-  if (!s && !ph_hub_is_single(h)) return PH_EINCOMPATIBLE;
+  if (cannot_claim(h, s)) return PH_EINCOMPATIBLE;
   if (is_closed(s) && open_register(h, c)) return PH_ENOMEM;
   s = ph__saver_of(c);
   s->only_holds = false;
@@ -490,6 +497,7 @@ void ph__saved_look(ph_hub *h, ph_child *c) {
   default:
     break;
   }
+  if (s->readers && cannot_claim(h, s)) ph__saver_fail_readers(s, PH_EINCOMPATIBLE);
   ph__sleep_look(c);
   if (s->waits) look_at_waiting(c, s);
   if (c->state == PH_CH_BACKOFF) look_at_ruin(c, s);
