@@ -12,6 +12,7 @@ local function setup(factor)
   function saver.handle_cast(_, name)
     saver.calls = saver.calls + 1
     local _, err = phub.process[name](1)
+    assert(not err or err.message:find "several instances", tostring(err))
     table.insert(saver.results, err and err.code or "ok")
   end
   package.loaded.saver = saver
@@ -45,26 +46,46 @@ local function raise_factor()
   phub.ask_again "h"
 end
 
-local function assert_all_refused(cluster)
-  local all_calls = 0
+local function results_of_all_calls(cluster)
+  local all_results = {}
   for _, node in ipairs(cluster) do
     local calls, results = node:run(function() return package.loaded.saver.calls, package.loaded.saver.results end)
     assert.equal(calls, #results, "a call still waits")
-    for _, code in ipairs(results) do assert.equal("incompatible_strategies", code) end
-    all_calls = all_calls + calls
+    table.move(results, 1, #results, #all_results + 1, all_results)
   end
-  assert.is_true(all_calls >= CHILDREN)
+  assert.is_true(#all_results >= CHILDREN)
+  return all_results
+end
+
+local function assert_all_refused(cluster)
+  for _, code in ipairs(results_of_all_calls(cluster)) do assert.equal("incompatible_strategies", code) end
+end
+
+local function cluster_with_children(factors)
+  local cluster = testing.cluster { nodes = 0, seed = SEED }
+  for _, factor in ipairs(factors) do cluster:add():run(setup, factor) end
+  cluster:settle()
+  cluster[1]:run(start_children)
+  cluster:sleep(SETTLE_MS)
+  cluster:slow(100, 100)
+  return cluster
+end
+
+local function permutations(items)
+  if #items == 1 then return { items } end
+  local all = {}
+  for i in ipairs(items) do
+    local others = { table.unpack(items) }
+    local first = table.remove(others, i)
+    for _, rest in ipairs(permutations(others)) do table.insert(all, { first, table.unpack(rest) }) end
+  end
+  return all
 end
 
 for _, name in ipairs { "save", "saved" } do
   for _, factors in ipairs { { 1, 1, 1 }, { 1, 2, 2 }, { 2, 2, 1 } } do
     it(("process.%s fails when the factors %s become 2"):format(name, table.concat(factors, ", ")), function()
-      local cluster <close> = testing.cluster { nodes = 0, seed = SEED }
-      for _, factor in ipairs(factors) do cluster:add():run(setup, factor) end
-      cluster:settle()
-      cluster[1]:run(start_children)
-      cluster:sleep(SETTLE_MS)
-      cluster:slow(100, 100)
+      local cluster <close> = cluster_with_children(factors)
       for _, node in ipairs(cluster) do
         node:run(call_in_local_children, name)
         node:run(raise_factor)
@@ -75,6 +96,28 @@ for _, name in ipairs { "save", "saved" } do
       for _, node in ipairs(cluster) do node:run(call_in_local_children, name) end
       cluster:sleep(SETTLE_MS)
       assert_all_refused(cluster)
+      cluster[1]:run(stop_children)
+    end)
+  end
+end
+
+-- The rule: once every node has raised the factor, no call waits. A number is the node that raises it.
+for _, steps in ipairs(permutations { 1, 2, 3, "call" }) do
+  for _, pause_ms in ipairs { 150, SETTLE_MS } do
+    it(("answers each process.save after the steps %s, %d ms apart"):format(table.concat(steps, ", "), pause_ms), function()
+      local cluster <close> = cluster_with_children { 1, 1, 1 }
+      for _, step in ipairs(steps) do
+        if step == "call" then
+          for _, node in ipairs(cluster) do node:run(call_in_local_children, "save") end
+        else
+          cluster[step]:run(raise_factor)
+        end
+        cluster:sleep(pause_ms)
+      end
+      cluster:sleep(SETTLE_MS)
+      for _, code in ipairs(results_of_all_calls(cluster)) do
+        assert.is_true(code == "ok" or code == "incompatible_strategies", code)
+      end
       cluster[1]:run(stop_children)
     end)
   end

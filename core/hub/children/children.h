@@ -238,6 +238,7 @@ void ph__restore_failed(ph_hub *h, ph_child *c, ph_bytes *reason);
 bool ph__waits_for_state(const ph_child *c);
 void ph__saved_respec(ph_child *c);          /* its start has a new spec */
 void ph__saved_look(ph_hub *h, ph_child *c); /* its row is dirty; may free it */
+bool ph__reads_in_vain(const ph_child *c);   /* A call waits for a claim that replicas block. */
 bool ph__saved_merged(ph_child *c);          /* it has come to a mark: after a fork? */
 bool ph__is_fenced(const ph_child *c);       /* Its instance has an outdated state. */
 bool ph__may_overlap(const ph_child *c);     /* Its next instance may run beside this one. */

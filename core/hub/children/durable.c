@@ -149,6 +149,11 @@ static bool cannot_claim(const ph_hub *h, const ph_saver *s) {
   return has_yet_to_open && !ph_hub_is_single(h);
 }
 
+bool ph__reads_in_vain(const ph_child *c) {
+  const ph_saver *s = ph__saver_of(c);
+  return s && s->readers && cannot_claim(c->hub, s);
+}
+
 int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
   ph_hub *h = c->hub;
   ph_saver *s = ph__saver_of(c);
@@ -497,7 +502,7 @@ void ph__saved_look(ph_hub *h, ph_child *c) {
   default:
     break;
   }
-  if (s->readers && cannot_claim(h, s)) ph__saver_fail_readers(s, PH_EINCOMPATIBLE);
+  if (ph__reads_in_vain(c)) ph__saver_fail_readers(s, PH_EINCOMPATIBLE);
   ph__sleep_look(c);
   if (s->waits) look_at_waiting(c, s);
   if (c->state == PH_CH_BACKOFF) look_at_ruin(c, s);

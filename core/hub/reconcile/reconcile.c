@@ -228,6 +228,7 @@ static bool scan(ph_hub *h) {
     if (!r->child || !h->view.agreed) continue;
     r->child->fresh = false;
     if (r->child->state == PH_CH_COMMITTING) ph__row_dirty(h, r); /* a leaver may give it up */
+    if (ph__reads_in_vain(r->child)) ph__row_dirty(h, r);         /* the factor has risen */
     if (r->dirty) continue; /* its start may have ended: `look` is yet to decide */
     held_here(h, r);
     ph__role_look(h, r);

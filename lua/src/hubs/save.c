@@ -53,7 +53,7 @@ static int push_saved(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *st
 
 static int saved_again(lua_State *L, int status, lua_KContext k) {
   (void)status;
-  return failure(k) ? lph_error(L, failure(k), NULL)
+  return failure(k) ? refuse(L, "saved", failure(k))
                     : when_known(L, "saved", saved_again, push_saved);
 }
 
@@ -88,8 +88,7 @@ static int save_value(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *st
 
 static int save_again(lua_State *L, int status, lua_KContext k) {
   (void)status;
-  return failure(k) ? lph_error(L, failure(k), NULL)
-                    : when_known(L, "save", save_again, save_value);
+  return failure(k) ? refuse(L, "save", failure(k)) : when_known(L, "save", save_again, save_value);
 }
 
 static int save(lua_State *L) {
