@@ -104,7 +104,8 @@ end
 -- The rule: once every node has raised the factor, no call waits. A number is the node that raises it.
 for _, steps in ipairs(permutations { 1, 2, 3, "call" }) do
   for _, pause_ms in ipairs { 150, SETTLE_MS } do
-    it(("answers each process.save after the steps %s, %d ms apart"):format(table.concat(steps, ", "), pause_ms), function()
+    local order = table.concat(steps, ", ")
+    it(("answers each process.save after the steps %s, %d ms apart"):format(order, pause_ms), function()
       local cluster <close> = cluster_with_children { 1, 1, 1 }
       for _, step in ipairs(steps) do
         if step == "call" then
