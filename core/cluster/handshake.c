@@ -115,11 +115,16 @@ int ph__hello_send(ph__link *l) {
 }
 
 /* A connect ends a disconnect, and so does a new join. The later dials of a join entry do not: this
- * node may have missed the DISCONNECT. */
-static bool ends_disconnect(const ph__target *t) {
+ * node may have missed the DISCONNECT.
+ * While a connect waits for a node, every dial to that node counts as its own. Only one of them is
+ * kept, and that may be one that this node began by itself. */
+static bool ends_disconnect(const ph__link *l) {
+  const ph__target *t = l->target;
   if (!t) return false;
+  const ph__node *node = ph__node_find(l->c, l->hand->name, l->hand->name_len);
   bool is_new_join = (t->why & PH__JOIN) && !t->answered_by;
-  return is_new_join || (t->why & PH__USER);
+  bool is_asked_for = (t->why & PH__USER) || (node && ph__asked_for(node));
+  return is_new_join || is_asked_for;
 }
 
 static int send_proof(ph__link *l) {
@@ -133,7 +138,7 @@ static int send_proof(ph__link *l) {
   ph_buf *b = ph__control(c, PH_M_PROOF, l->client ? 3 : 1 + (uint32_t)count);
   ph_w_bin(b, macs[0], PH__PROOF);
   ph_w_uint(b, ph__stall(c));
-  if (l->client) ph_w_bool(b, ends_disconnect(l->target));
+  if (l->client) ph_w_bool(b, ends_disconnect(l));
   for (size_t i = 1; i < count; i++) ph_w_bin(b, macs[i], PH__PROOF);
   return ph__control_end(l);
 }
@@ -357,7 +362,7 @@ static int on_proof(ph__link *l, ph_reader *r, uint32_t fields) {
   if (fields < 2 || read_proof(r, &proofs[0]) < 0 || ph_r_uint(r, &h->stall) < 0)
     return PH_EMALFORMED;
   if (l->client) {
-    h->wanted = ends_disconnect(l->target);
+    h->wanted = ends_disconnect(l);
     for (uint32_t i = 2; i < fields && count < PH_MAX_COOKIES; i++)
       if (read_proof(r, &proofs[count++]) < 0) return PH_EMALFORMED;
   } else if (fields < 3 || ph_r_bool(r, &h->wanted) < 0) {

@@ -267,6 +267,7 @@ struct ph__target {
   bool dead, warned;
   bool by_address;      /* the name was not found on this host: dials the node's last address */
   bool by_name;         /* lost, not at its address: perhaps elsewhere on this host, by its name */
+  bool dials_for_user;  /* a request to connect was waiting when the last dial began */
   ph__node *node;       /* whom it leads to, if known */
   ph__link *link;       /* the dial or handshake under way */
   uint64_t answered_by; /* ph__node.hash of the last node that answered there; 0: none */

@@ -136,8 +136,15 @@ void ph__target_is_self(ph__target *t, uint64_t dialled) {
   ph__want(c, t->due);
 }
 
-/* Each address behind the target belongs to this node or to a member. */
+/* Each address behind the target belongs to this node or to a member.
+ * A dial that began before a request may have skipped the node that the request is for. */
 static void none_wanted(ph__target *t) {
+  bool has_later_request = !t->dials_for_user && !ph_list_empty(&t->requests);
+  if (has_later_request) {
+    t->due = t->c->seen;
+    ph__want(t->c, t->due);
+    return;
+  }
   answer_all(t, 0, t->c->name, t->c->name_len);
   over(t, 0, PH__REDIAL_MAX);
 }
@@ -359,6 +366,7 @@ static void dial(ph__target *t) {
   l->target = t;
   l->due = c->seen + wait + c->interval; /* the transport keeps the time; this is but a net */
   t->link = l;
+  t->dials_for_user = !ph_list_empty(&t->requests);
   t->due = PH_NEVER;
   const char *text = t->by_address ? t->node->address : t->by_name ? t->node->name : t->text;
   ph_conn *conn = NULL;

@@ -281,7 +281,10 @@ end
 
 local function connect(one, other)
   for _, a in ipairs(one) do
-    for _, b in ipairs(other) do assert(a:eval([[ return phub.node.connect(...) ]], b.name)) end
+    for _, b in ipairs(other) do
+      local ok, err = a:eval([[ local ok, err = phub.node.connect(...); return ok, tostring(err) ]], b.name)
+      if not ok then error(("%s cannot connect to %s: %s"):format(a.name, b.name, err), 0) end
+    end
   end
 end
 

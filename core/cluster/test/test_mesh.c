@@ -664,6 +664,82 @@ static void join_does_not_undo_a_disconnect_that_it_missed(void **state) {
   sim_end(&s);
 }
 
+static bool first_is_dialling(sim *s) {
+  return s->n[0].c->dialling > 0;
+}
+
+enum { HEALED_NODES = 4, HEALED_SEEDS = 500 };
+
+/* Each node joins an earlier one, over links with delays of up to 3 ms. */
+static void random_mesh(sim *s, uint64_t seed) {
+  sim_init(s, seed);
+  for (int i = 0; i < HEALED_NODES; i++) sim_add(s);
+  for (int i = 1; i < HEALED_NODES; i++) {
+    for (int k = 0; k < i; k++) {
+      uint64_t us = te_below(&s->te, 3000);
+      ph_memnet_delay(s->net, i, k, us / 2, us);
+      ph_memnet_delay(s->net, k, i, us / 2, us);
+    }
+    sim_join(s, i, (int)te_below(&s->te, (uint64_t)i));
+  }
+  assert_true(sim_until(s, sim_mesh, 2000));
+}
+
+static void disconnect_either_end(sim *s, int a, int b) {
+  int asker = te_below(&s->te, 2) ? a : b;
+  const char *name = sim_name(a + b - asker);
+  assert_int_equal(sim_command(s, asker, PH_CMD_DISCONNECT, 0, 0, name, strlen(name)), 0);
+}
+
+/* By name or by address. Returns the error of the answer. */
+static uint64_t connect_and_wait(sim *s, int asker, int to) {
+  enum { TIMEOUT = 1000 };
+  int answers = sim_told(s, asker, PH_EV_CONNECTED, NULL);
+  const char *name = sim_name(to);
+  if (te_below(&s->te, 2))
+    sim_connect(s, asker, 1, to, TIMEOUT);
+  else
+    assert_int_equal(sim_command(s, asker, PH_CMD_CONNECT, 1, TIMEOUT, name, strlen(name)), 0);
+  while (sim_told(s, asker, PH_EV_CONNECTED, NULL) == answers) sim_ms(s, 1);
+  return sim_last(s, asker, PH_EV_CONNECTED, NULL)->b;
+}
+
+/* The dials of a join entry skip a disconnected node. One of them may be under way. */
+static void connect_is_not_answered_by_a_dial_that_skips_the_node(void **state) {
+  (void)state;
+  sim s;
+  pair(&s, 22);
+  assert_int_equal(sim_command(&s, 0, PH_CMD_DISCONNECT, 0, 0, "n1@sim", 6), 0);
+  assert_true(sim_until(&s, first_is_dialling, 60000));
+  sim_connect(&s, 0, 1, 1, 1000);
+  assert_true(sim_until(&s, sim_mesh, 1000));
+  sim_ms(&s, 100);
+  assert_string_equal(sim_last(&s, 0, PH_EV_CONNECTED, NULL)->text, "n1@sim");
+  sim_end(&s);
+}
+
+/* A node also dials by itself, for its join entries and for nodes that it hears of. */
+static void connect_ends_a_disconnect_beside_other_dials(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= HEALED_SEEDS; seed++) {
+    sim s;
+    random_mesh(&s, seed);
+    int lone = (int)te_below(&s.te, HEALED_NODES);
+    for (int k = 1; k < HEALED_NODES; k++)
+      disconnect_either_end(&s, lone, (lone + k) % HEALED_NODES);
+    sim_ms(&s, 10 + te_below(&s.te, 500));
+    for (int k = 1; k < HEALED_NODES; k++) {
+      int other = (lone + k) % HEALED_NODES;
+      int asker = te_below(&s.te, 4) ? other : lone;
+      uint64_t err = connect_and_wait(&s, asker, other + lone - asker);
+      if (err) fail_msg("seed %d: n%d: %s", (int)seed, asker, ph_err_text(-(int)err));
+      sim_ms(&s, te_below(&s.te, 2) * te_below(&s.te, 200));
+    }
+    assert_true(sim_until(&s, sim_mesh, 1000));
+    sim_end(&s);
+  }
+}
+
 /* A mesh with one pair missing completes when that pair can meet. */
 static void hearsay_completes_the_mesh(void **state) {
   (void)state;
@@ -718,6 +794,8 @@ int main(void) {
       cmocka_unit_test(disconnect_holds_until_someone_connects),
       cmocka_unit_test(disconnect_while_the_link_is_down),
       cmocka_unit_test(join_does_not_undo_a_disconnect_that_it_missed),
+      cmocka_unit_test(connect_is_not_answered_by_a_dial_that_skips_the_node),
+      cmocka_unit_test(connect_ends_a_disconnect_beside_other_dials),
       cmocka_unit_test(hearsay_completes_the_mesh),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
