@@ -116,8 +116,8 @@ int ph__hello_send(ph__link *l) {
 
 /* A connect ends a disconnect, and so does a new join. The later dials of a join entry do not: this
  * node may have missed the DISCONNECT.
- * While a connect waits for a node, every dial to that node counts as its own. Only one of them is
- * kept, and that may be one that this node began by itself. */
+ * While a request to connect waits for a node, every dial to that node ends the disconnect.
+ * Duplicate connections are dropped, and the remaining one may come from an automatic dial. */
 static bool ends_disconnect(const ph__link *l) {
   const ph__target *t = l->target;
   if (!t) return false;

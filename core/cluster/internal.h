@@ -267,7 +267,7 @@ struct ph__target {
   bool dead, warned;
   bool by_address;      /* the name was not found on this host: dials the node's last address */
   bool by_name;         /* lost, not at its address: perhaps elsewhere on this host, by its name */
-  bool dials_for_user;  /* a request to connect was waiting when the last dial began */
+  bool has_skipped;     /* the last dial left out the address of another node */
   ph__node *node;       /* whom it leads to, if known */
   ph__link *link;       /* the dial or handshake under way */
   uint64_t answered_by; /* ph__node.hash of the last node that answered there; 0: none */
@@ -576,7 +576,7 @@ void ph__targets_over(ph__node *node, ph__target *t, int err);
 /* The address of that hash, which it has dialled, is this node's own. */
 void ph__target_is_self(ph__target *t, uint64_t dialled);
 /* Is an address behind its text to be dialled? */
-bool ph__target_wants(const ph__target *t, const char *address, uint64_t hash);
+bool ph__target_wants(ph__target *t, const char *address, uint64_t hash);
 /* A proven node of this name answers there: whoever was looked for has moved. */
 void ph__target_met(ph__target *t, const char *name, size_t n);
 bool ph__target_wanted(const ph__target *t);

@@ -111,14 +111,17 @@ static bool is_own(const ph_cluster *c, const char *address, uint64_t hash) {
 }
 
 /* A standing target skips the addresses of members, and of nodes disconnected on purpose. */
-bool ph__target_wants(const ph__target *t, const char *address, uint64_t hash) {
+bool ph__target_wants(ph__target *t, const char *address, uint64_t hash) {
   const ph_cluster *c = t->c;
   if (!ph__target_wanted(t)) return true;
   if (is_own(c, address, hash)) return false;
   if (!ph_list_empty(&t->requests) || (t->why & (PH__LOST | PH__HEARD))) return true;
   PH_EACH(const ph__node, node, &c->nodes, in_all) {
     bool there = node->found_at == hash || (node->address && strcmp(node->address, address) == 0);
-    if (there && (node->in_view || node->disconnected)) return false;
+    if (there && (node->in_view || node->disconnected)) {
+      t->has_skipped = true;
+      return false;
+    }
   }
   return true;
 }
@@ -136,15 +139,8 @@ void ph__target_is_self(ph__target *t, uint64_t dialled) {
   ph__want(c, t->due);
 }
 
-/* Each address behind the target belongs to this node or to a member.
- * A dial that began before a request may have skipped the node that the request is for. */
+/* Each address behind the target belongs to this node or to a member. */
 static void none_wanted(ph__target *t) {
-  bool has_later_request = !t->dials_for_user && !ph_list_empty(&t->requests);
-  if (has_later_request) {
-    t->due = t->c->seen;
-    ph__want(t->c, t->due);
-    return;
-  }
   answer_all(t, 0, t->c->name, t->c->name_len);
   over(t, 0, PH__REDIAL_MAX);
 }
@@ -241,6 +237,12 @@ void ph__target_failed(ph__target *t, int err) {
   ph_cluster *c = t->c;
   ph__node *node = t->node;
   if (t->dead) return;
+  /* The request came after that dial began. The next dial skips no node. */
+  if (t->has_skipped && !ph_list_empty(&t->requests)) {
+    t->due = c->seen;
+    ph__want(c, t->due);
+    return;
+  }
   if (err == PH_EALREADY) {
     none_wanted(t);
     return;
@@ -366,7 +368,7 @@ static void dial(ph__target *t) {
   l->target = t;
   l->due = c->seen + wait + c->interval; /* the transport keeps the time; this is but a net */
   t->link = l;
-  t->dials_for_user = !ph_list_empty(&t->requests);
+  t->has_skipped = false;
   t->due = PH_NEVER;
   const char *text = t->by_address ? t->node->address : t->by_name ? t->node->name : t->text;
   ph_conn *conn = NULL;

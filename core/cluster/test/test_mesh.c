@@ -664,11 +664,7 @@ static void join_does_not_undo_a_disconnect_that_it_missed(void **state) {
   sim_end(&s);
 }
 
-static bool first_is_dialling(sim *s) {
-  return s->n[0].c->dialling > 0;
-}
-
-enum { HEALED_NODES = 4, HEALED_SEEDS = 500 };
+enum { HEALED_NODES = 4, HEALED_SEEDS = 2000 };
 
 /* Each node joins an earlier one, over links with delays of up to 3 ms. */
 static void random_mesh(sim *s, uint64_t seed) {
@@ -700,28 +696,47 @@ static uint64_t connect_and_wait(sim *s, int asker, int to) {
     sim_connect(s, asker, 1, to, TIMEOUT);
   else
     assert_int_equal(sim_command(s, asker, PH_CMD_CONNECT, 1, TIMEOUT, name, strlen(name)), 0);
-  while (sim_told(s, asker, PH_EV_CONNECTED, NULL) == answers) sim_ms(s, 1);
+  for (int ms = 0; sim_told(s, asker, PH_EV_CONNECTED, NULL) == answers; ms++) {
+    assert_true(ms < 2 * TIMEOUT);
+    sim_ms(s, 1);
+  }
   return sim_last(s, asker, PH_EV_CONNECTED, NULL)->b;
 }
 
-/* The dials of a join entry skip a disconnected node. One of them may be under way. */
-static void connect_is_not_answered_by_a_dial_that_skips_the_node(void **state) {
-  (void)state;
-  sim s;
-  pair(&s, 22);
-  assert_int_equal(sim_command(&s, 0, PH_CMD_DISCONNECT, 0, 0, "n1@sim", 6), 0);
-  assert_true(sim_until(&s, first_is_dialling, 60000));
-  sim_connect(&s, 0, 1, 1, 1000);
-  assert_true(sim_until(&s, sim_mesh, 1000));
-  sim_ms(&s, 100);
-  assert_string_equal(sim_last(&s, 0, PH_EV_CONNECTED, NULL)->text, "n1@sim");
-  sim_end(&s);
+static bool dial_has_skipped(sim *s) {
+  PH_EACH(const ph__target, t, &s->n[0].c->targets, in_all)
+    if (t->link && t->has_skipped) return true;
+  return false;
 }
 
-/* A node also dials by itself, for its join entries and for nodes that it hears of. */
+/* The dials of a join entry skip a disconnected node. One of them may be under way.
+ * The entry leads to that node alone, or also to a host without a node. */
+static void connect_is_not_answered_by_a_dial_that_skips_the_node(void **state) {
+  (void)state;
+  static const int hosts[] = {1, 2};
+  for (int count = 1; count <= 2; count++) {
+    sim s;
+    sim_init(&s, 22);
+    for (int i = 0; i < 2; i++) sim_add(&s);
+    sim_host(&s);
+    assert_int_equal(ph_memnet_name(s.net, "all", hosts, count), 0);
+    assert_int_equal(sim_command(&s, 0, PH_CMD_JOIN, 0, 0, "all:1", 5), 0);
+    assert_true(sim_until(&s, sim_mesh, 60000));
+    assert_int_equal(sim_command(&s, 0, PH_CMD_DISCONNECT, 0, 0, "n1@sim", 6), 0);
+    assert_true(sim_until(&s, dial_has_skipped, 600000));
+    assert_int_equal(ph_memnet_name(s.net, "all", hosts, 1), 0); /* a dial tries one address here */
+    assert_int_equal(sim_command(&s, 0, PH_CMD_CONNECT, 1, 1000, "all:1", 5), 0);
+    sim_ms(&s, 1000);
+    assert_string_equal(sim_last(&s, 0, PH_EV_CONNECTED, NULL)->text, "n1@sim");
+    assert_true(sim_mesh(&s));
+    sim_end(&s);
+  }
+}
+
+/* A node also dials automatically: its join entries, and the members that it has no link to. */
 static void connect_ends_a_disconnect_beside_other_dials(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= HEALED_SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= HEALED_SEEDS; seed += te_stride()) {
     sim s;
     random_mesh(&s, seed);
     int lone = (int)te_below(&s.te, HEALED_NODES);
