@@ -10,6 +10,7 @@ local actor = require "phub.actor"
 for name, ms in pairs { sleeper = 1000, waker = 1000000000 } do
   local Wallet = actor(name, { state = { n = 0 }, sleep_after = ms })
   function Wallet:pay() self.n = self.n + 1 return self.n end
+  function Wallet:visit() self.visits = (self.visits or 0) + 1 end
   function Wallet:fail_for(ms) actor.after(0, "check", actor.now() + ms) end
   function Wallet:check(time) assert(require "phub.core".wall() >= time) end
 end
@@ -159,6 +160,32 @@ local ROUTINES = {
   end },
 }
 
+-- The claim of such a row succeeds, so only a save shows the fault. A sleeper's alarm comes after 1.4 lifetimes.
+local function unsavable_row(lifetimes, meet)
+  return { only = "PostgreSQL", spares = 1, function(c)
+    c.database:set_row("sleeper:1", "unsavable")
+    c:sleep(lifetimes * LIFETIME)
+    c[1]:run(function() meet(actor "sleeper") end)
+    c:sleep(LIFETIME // 4)
+    c.database:set_row("sleeper:1", "healthy")
+    c:sleep(math.max(1.3 - lifetimes, 0) * LIFETIME)
+  end }
+end
+
+FAULTS["the unsavable row of a sleeper, which its alarm meets"] = unsavable_row(2, function() end)
+for title, meet in pairs {
+  ["a call"] = function(wallets) wallets(1, { timeout = 3000 }):visit() end,
+  ["a call with a shorter key"] = function(wallets)
+    wallets(1, { timeout = 3000, key = "short", key_lifetime = LIFETIME // 10 }):visit()
+  end,
+  ["a repetition"] = function(wallets) wallets(1, { timeout = 3000, key = "k", key_lifetime = LIFETIME }):pay() end,
+} do
+  for _, lifetimes in ipairs { 0.5, 0.9, 1.2, 1.35 } do
+    local fault = ("the unsavable row of a sleeper, which %s meets after %g lifetimes"):format(title, lifetimes)
+    FAULTS[fault] = unsavable_row(lifetimes, meet)
+  end
+end
+
 for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" } do
   local function start(nodes)
     local c = testing.cluster { nodes = nodes, actors = { write(SOURCE), storage = url or nil } }
@@ -181,6 +208,16 @@ for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" 
         end)
       end
     end
+
+    it("that have expired in a sleep count as new for the call that ends it", function()
+      local c <close> = start()
+      local function pay_with_short_key()
+        return _G.assert(actor "sleeper"(1, { key = "short", key_lifetime = LIFETIME // 10 }):pay())
+      end
+      assert.equal(2, c[1]:run(pay_with_short_key))
+      c:sleep(LIFETIME // 2)
+      assert.equal(3, c[1]:run(pay_with_short_key))
+    end)
 
     for title, routine in pairs(ROUTINES) do
       it("expire " .. title, function()

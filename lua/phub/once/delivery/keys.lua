@@ -65,6 +65,7 @@ local function restart_clock(self, since)
   clock.uptime = math.min(since or math.maxinteger, uptime + lag)
   clock.ends = clock.now + clock.period
   clock.is_suspended = nil
+  self.unproven_since = nil
   clock.process, clock.at, clock.wall = nil, nil, nil -- by these, 0.5.0 would add time of its own
   if clock.has_digests or clock.has_segments then clock.wall = NEEDS_0_6 end
   self:put(instances.CLOCK, clock)
@@ -85,7 +86,7 @@ end
 
 local function proven_time(self)
   local proven = read_clock(self)
-  return math.min(math.max(proven, self.clock.now), self.clock.ends)
+  return math.min(math.max(proven, self.clock.now), self.unproven_since or self.clock.ends)
 end
 
 -- The longest period that a key with this lifetime allows. A key may outlast its lifetime by two periods.
@@ -126,6 +127,29 @@ local function start_period(self, period)
   set_timer(self)
 end
 
+local function shorten_period(self, period)
+  if not self.unproven_since then return start_period(self, period) end
+  self.clock.period = period -- the clock is paused, and its timer is due
+  self:put(instances.CLOCK, self.clock)
+end
+
+-- A database may grant the claim of a row and still reject its saves, which no sleeper notices.
+-- So a sleep beyond the period makes no key expire before prove_sleep. New keys begin after that sleep in any case.
+local function add_sleep(self, latest)
+  local clock = self.clock
+  if latest <= clock.ends then return end
+  if core.hub_has_database(self.hub) then self.unproven_since = clock.ends end
+  clock.ends = latest
+end
+
+-- Waits for a save. The sleep counts unless the row holds that save up.
+local function prove_sleep(self)
+  self:put(instances.CLOCK, self.clock)
+  if not self:checkpoint() then return end
+  if core.once_take_hold_up(self.pid) then restart_clock(self) end
+  self.unproven_since = nil
+end
+
 -- A timer that was saved by a wall clock that was ahead would wake the child late, and its sleep would then not count.
 local function is_timer_late(clock, latest)
   local _, _, due = core.server_running_timer(core.once_timer)
@@ -152,7 +176,7 @@ function keys.resume(self, records)
     restart_clock(self, since)
     latest = select(2, read_clock(self))
   end
-  if may_have_slept and proven <= wake_deadline(clock) then clock.ends = math.max(clock.ends, latest) end
+  if may_have_slept and proven <= wake_deadline(clock) then add_sleep(self, latest) end
   if not core.once_has_timer() or is_timer_late(clock, latest) then set_timer(self) end
 end
 
@@ -160,7 +184,7 @@ end
 ---@param self phub.once.instance  with a clock
 ---@param is_first boolean  false after a retry, whose time does not count either
 function keys.note_suspension(self, is_first)
-  if is_first then advance(self) end
+  if is_first and not self.unproven_since then advance(self) end
   self.clock.is_suspended = true
   self:put(instances.CLOCK, self.clock)
 end
@@ -232,7 +256,7 @@ function keys.expiry(self, lifetime)
   lifetime = lifetime or LIFETIME
   local period = period_for(self, lifetime)
   local clock = self.clock or create_clock(self, period, lifetime + period)
-  if period < clock.period then start_period(self, period) end
+  if period < clock.period then shorten_period(self, period) end
   if lifetime < LIFETIME then core.hub_measure_uptime(self.hub, lifetime + 2 * period) end
   local expires = keys.note_pause(self) + lifetime + period
   if expires > self.covered_expiry then cover(self, expires) end
@@ -299,16 +323,24 @@ local function find_sealed(self, key)
   return latest and "found" or otherwise, latest
 end
 
+local function find_anywhere(self, key)
+  local result, receipt = keys.find_unsealed(self, key)
+  local clock = self.clock
+  if result == "absent" and clock and clock.has_segments then return find_sealed(self, key) end
+  return result, receipt
+end
+
 --- Looks a key up, and may wait for the storage. The receipt of an erased key has no `digest`.
 ---@param self phub.once.instance
 ---@param key string
 ---@return "found"|"absent"|"unreadable"|"lost"  see segments.find
 ---@return phub.once.receipt?  if it was found
 function keys.find(self, key)
-  local result, receipt = keys.find_unsealed(self, key)
-  local clock = self.clock
-  if result == "absent" and clock and clock.has_segments then return find_sealed(self, key) end
-  return result, receipt
+  local result, receipt = find_anywhere(self, key)
+  local may_have_expired = receipt and self.unproven_since and receipt.expires <= self.clock.ends
+  if not may_have_expired then return result, receipt end
+  prove_sleep(self)
+  return find_anywhere(self, key)
 end
 
 --- Keeps the usual receipt, which has a reply, atomically with the next save.
@@ -396,6 +428,7 @@ end
 function keys.expire(self)
   local clock = self.clock
   if not clock then return end
+  if self.unproven_since then prove_sleep(self) end
   if core.once_take_hold_up(self.pid) then restart_clock(self) end
   local now = proven_time(self)
   if not self.sweep and now < (self.sweeps_at or now) then return start_period(self, clock.period) end
