@@ -4,7 +4,7 @@ local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local testing = require "phub.testing"
 
-local LIFETIME, WALLETS = 150000, 12
+local LIFETIME, WALLETS, SETTLING_MS = 150000, 12, 3000
 local SOURCE = [[
 local actor = require "phub.actor"
 for name, ms in pairs { sleeper = 1000, waker = 1000000000 } do
@@ -42,6 +42,12 @@ end
 
 local function set_rows(c, condition)
   for _, id in ipairs { "sleeper:1", "waker:1" } do c.database:set_row(id, condition) end
+end
+
+-- An overdue timer precedes the call that wakes a sleeper. This lets the call come first.
+local function set_clocks_back(c, ms)
+  local now = c[1]:run(function() return require "phub.core".wall() end)
+  for _, node in ipairs(c) do node:set_time(math.floor(now - ms)) end
 end
 
 local function with_migration(text)
@@ -161,10 +167,12 @@ local ROUTINES = {
 }
 
 -- The claim of such a row succeeds, so only a save shows the fault. A sleeper's alarm comes after 1.4 lifetimes.
-local function unsavable_row(lifetimes, meet)
-  return { only = "PostgreSQL", spares = 1, function(c)
+local function unsavable_row(lifetimes, meet, is_before_timer)
+  local spares = is_before_timer and WALLETS or 1 -- the step makes all alarms late, and such sleeps do not count
+  return { only = "PostgreSQL", spares = spares, function(c)
     c.database:set_row("sleeper:1", "unsavable")
     c:sleep(lifetimes * LIFETIME)
+    if is_before_timer then set_clocks_back(c, lifetimes * LIFETIME - LIFETIME // 3 + 2 * SETTLING_MS) end
     c[1]:run(function() meet(actor "sleeper") end)
     c:sleep(LIFETIME // 4)
     c.database:set_row("sleeper:1", "healthy")
@@ -183,6 +191,7 @@ for title, meet in pairs {
   for _, lifetimes in ipairs { 0.5, 0.9, 1.2, 1.35 } do
     local fault = ("the unsavable row of a sleeper, which %s meets after %g lifetimes"):format(title, lifetimes)
     FAULTS[fault] = unsavable_row(lifetimes, meet)
+    FAULTS[fault .. " before its timer"] = unsavable_row(lifetimes, meet, true)
   end
 end
 
@@ -190,7 +199,7 @@ for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" 
   local function start(nodes)
     local c = testing.cluster { nodes = nodes, actors = { write(SOURCE), storage = url or nil } }
     pay(c[1])
-    c:sleep(3000)
+    c:sleep(SETTLING_MS)
     return c
   end
 
@@ -212,11 +221,18 @@ for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" 
     it("that have expired in a sleep count as new for the call that ends it", function()
       local c <close> = start()
       local function pay_with_short_key()
-        return _G.assert(actor "sleeper"(1, { key = "short", key_lifetime = LIFETIME // 10 }):pay())
+        local payments = 0
+        for i = 1, WALLETS do
+          payments = payments + _G.assert(actor "sleeper"(i, { key = "short", key_lifetime = LIFETIME // 10 }):pay())
+        end
+        return payments
       end
-      assert.equal(2, c[1]:run(pay_with_short_key))
+      assert.equal(2 * WALLETS, c[1]:run(pay_with_short_key))
       c:sleep(LIFETIME // 2)
-      assert.equal(3, c[1]:run(pay_with_short_key))
+      assert.equal(3 * WALLETS, c[1]:run(pay_with_short_key))
+      c:sleep(LIFETIME // 2)
+      set_clocks_back(c, LIFETIME // 2 - SETTLING_MS)
+      assert.equal(4 * WALLETS, c[1]:run(pay_with_short_key))
     end)
 
     for title, routine in pairs(ROUTINES) do
@@ -231,6 +247,32 @@ for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" 
     end
   end)
 end
+
+describe("with PostgreSQL, a sleeper's key", function()
+  after_each(folders.remove)
+
+  it("outlasts a crash between the commit of a save that was held up and the next one", function()
+    local c <close> = testing.cluster { nodes = 1, actors = { write(SOURCE), storage = "postgresql:///keys" } }
+    pay(c[1])
+    c:sleep(SETTLING_MS)
+    c.database:set_row("sleeper:1", "unsavable")
+    c:sleep(2 * LIFETIME)
+    c[1]:run(function()
+      local core = require "phub.core"
+      function core.once_take_hold_up()
+        _G.has_committed = true
+        core.sleep(10 * LIFETIME)
+      end
+    end)
+    c.database:set_row("sleeper:1", "healthy")
+    c:sleep(SETTLING_MS)
+    assert.is_true(c[1]:run(function() return _G.has_committed end))
+    c[1]:kill()
+    c[1]:start()
+    c:sleep(SETTLING_MS)
+    assert.equal(2 * WALLETS - 1, pay(c[1]))
+  end)
+end)
 
 describe("with PostgreSQL, new keys", function()
   after_each(folders.remove)

@@ -1,6 +1,5 @@
 /* Reads the records of a server that are not loaded with its state. Idempotency keys exist only in
  * the register, so they cost Lua no memory and a restart no time. */
-#include "hub/database.h"
 #include "hub/once.h"
 #include "hub/uptime.h"
 #include "hubs/hubs.h"
@@ -177,13 +176,6 @@ static int hub_uptime(lua_State *L) {
   return 3;
 }
 
-/* hub_has_database(hub) -> boolean; false if the hub has ended */
-static int has_database(lua_State *L) {
-  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
-  lua_pushboolean(L, hub && ph_hub_has_database(hub->h));
-  return 1;
-}
-
 /* hub_measure_uptime(hub, ms) */
 static int measure_uptime(lua_State *L) {
   lua_Integer ms = luaL_checkinteger(L, 2);
@@ -211,7 +203,6 @@ static int take_hold_up(lua_State *L) {
 }
 
 const luaL_Reg lph_record_functions[] = {{"hub_declare_type", declare_type},
-                                         {"hub_has_database", has_database},
                                          {"hub_measure_uptime", measure_uptime},
                                          {"hub_uptime", hub_uptime},
                                          {"once_take_hold_up", take_hold_up},

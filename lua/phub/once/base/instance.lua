@@ -56,7 +56,6 @@ local values = require "phub.once.base.values"
 ---@field releases { pid: phub.pid, id: string, batch?: string[] }[]  to be sent after the next save
 ---@field clock? phub.once.clock
 ---@field covered_expiry integer  a key that expires later has to save the clock
----@field unproven_since? integer  the time of `clock` from which its sleep does not count yet: see keys.lua
 ---@field seal_credit integer  the weight of the new keys after which to try sealing
 ---@field seal_cursor? integer  where to continue, while more keys wait than one write seals
 ---@field ended? phub.once.ended

@@ -19,6 +19,7 @@ local keys = {}
 ---@field last? integer  only with sleep_after: no key expires later, unless 0.4.0 has stored it
 ---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
 ---@field is_suspended? true  the child was suspended at `now`
+---@field unproven_since? integer  the sleep from this time on does not count yet: see add_sleep
 ---@field has_digests? true  an erasure has stored keys under their digests
 ---@field has_segments? true  keys have been sealed
 ---@field wall? string  only with digests or segments: see NEEDS_0_6
@@ -65,7 +66,7 @@ local function restart_clock(self, since)
   clock.uptime = math.min(since or math.maxinteger, uptime + lag)
   clock.ends = clock.now + clock.period
   clock.is_suspended = nil
-  self.unproven_since = nil
+  clock.unproven_since = nil
   clock.process, clock.at, clock.wall = nil, nil, nil -- by these, 0.5.0 would add time of its own
   if clock.has_digests or clock.has_segments then clock.wall = NEEDS_0_6 end
   self:put(instances.CLOCK, clock)
@@ -86,7 +87,8 @@ end
 
 local function proven_time(self)
   local proven = read_clock(self)
-  return math.min(math.max(proven, self.clock.now), self.unproven_since or self.clock.ends)
+  local clock = self.clock
+  return math.min(math.max(proven, clock.now), clock.unproven_since or clock.ends)
 end
 
 -- The longest period that a key with this lifetime allows. A key may outlast its lifetime by two periods.
@@ -128,7 +130,7 @@ local function start_period(self, period)
 end
 
 local function shorten_period(self, period)
-  if not self.unproven_since then return start_period(self, period) end
+  if not self.clock.unproven_since then return start_period(self, period) end
   self.clock.period = period -- the clock is paused, and its timer is due
   self:put(instances.CLOCK, self.clock)
 end
@@ -138,7 +140,7 @@ end
 local function add_sleep(self, latest)
   local clock = self.clock
   if latest <= clock.ends then return end
-  if core.hub_has_database(self.hub) then self.unproven_since = clock.ends end
+  if core.hub_database(self.hub) then clock.unproven_since = clock.ends end
   clock.ends = latest
 end
 
@@ -146,8 +148,9 @@ end
 local function prove_sleep(self)
   self:put(instances.CLOCK, self.clock)
   if not self:checkpoint() then return end
-  if core.once_take_hold_up(self.pid) then restart_clock(self) end
-  self.unproven_since = nil
+  if core.once_take_hold_up(self.pid) then return restart_clock(self) end
+  self.clock.unproven_since = nil
+  self:put(instances.CLOCK, self.clock)
 end
 
 -- A timer that was saved by a wall clock that was ahead would wake the child late, and its sleep would then not count.
@@ -167,7 +170,8 @@ function keys.resume(self, records)
   if records and clock.has_segments then segments.repair_indexes(self) end
   local has_failed = records and records[FAILED_START][""]
   if has_failed then self:put(FAILED_START, nil) end
-  if core.once_take_hold_up(self.pid) or clock.is_suspended or has_failed then restart_clock(self) end
+  local is_doubtful = clock.is_suspended or clock.unproven_since or has_failed
+  if core.once_take_hold_up(self.pid) or is_doubtful then restart_clock(self) end
   local proven, latest = read_clock(self)
   local was_idle = records and not records[instances.JOURNAL][""]
   local may_have_slept = was_idle and clock.last and not clock.is_paused
@@ -184,7 +188,7 @@ end
 ---@param self phub.once.instance  with a clock
 ---@param is_first boolean  false after a retry, whose time does not count either
 function keys.note_suspension(self, is_first)
-  if is_first and not self.unproven_since then advance(self) end
+  if is_first and not self.clock.unproven_since then advance(self) end
   self.clock.is_suspended = true
   self:put(instances.CLOCK, self.clock)
 end
@@ -337,7 +341,7 @@ end
 ---@return phub.once.receipt?  if it was found
 function keys.find(self, key)
   local result, receipt = find_anywhere(self, key)
-  local may_have_expired = receipt and self.unproven_since and receipt.expires <= self.clock.ends
+  local may_have_expired = receipt and self.clock.unproven_since and receipt.expires <= self.clock.ends
   if not may_have_expired then return result, receipt end
   prove_sleep(self)
   return find_anywhere(self, key)
@@ -428,7 +432,7 @@ end
 function keys.expire(self)
   local clock = self.clock
   if not clock then return end
-  if self.unproven_since then prove_sleep(self) end
+  if clock.unproven_since then prove_sleep(self) end
   if core.once_take_hold_up(self.pid) then restart_clock(self) end
   local now = proven_time(self)
   if not self.sweep and now < (self.sweeps_at or now) then return start_period(self, clock.period) end
