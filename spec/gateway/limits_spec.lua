@@ -116,10 +116,20 @@ describe("a gateway", function()
 
   it("limits the calls that wait for a suspended actor", function()
     local node = gateway.run { gateway = "timeout = 1500, max_calls = 2" } -- the first call must begin in time
-    node:post "/probe/stuck/suspend"
-    local statuses = {}
-    for i = 1, 4 do statuses[i] = node:post "/probe/stuck/who" end
-    assert.same({ 504, 503, 503 }, { statuses[1], statuses[3], statuses[4] })
+    local function call(method)
+      local status, body = node:post("/probe/stuck/" .. method)
+      return status .. " " .. body.error.code, body.error.message
+    end
+    local answers = {}
+    local first = call "suspend"
+    if first ~= "504 exit" then table.insert(answers, first) end -- after a stall, this call counts too
+    for _ = 1, 10 do
+      -- A call that times out while the actor restarts for a retry is in no mailbox, and so does not count.
+      local answer = call "who"
+      if answer ~= "503 timeout" then table.insert(answers, answer) end
+    end
+    assert.same({ "504 timeout", "504 timeout", "503 busy", "503 busy" }, { table.unpack(answers, 1, 4) })
+    assert.matches("max_calls", (select(2, call "who")))
   end)
 
   it("gives 503 without a quorum, and does not run those calls later", function()
