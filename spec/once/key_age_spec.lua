@@ -181,6 +181,9 @@ local function unsavable_row(lifetimes, meet, is_before_timer)
 end
 
 FAULTS["the unsavable row of a sleeper, which its alarm meets"] = unsavable_row(2, function() end)
+FAULTS["the unsavable row of a sleeper, which is suspended before its timer"] = unsavable_row(1.35, function(wallets)
+  wallets(1, { timeout = 3000 }):fail_for(LIFETIME // 4 + 5000)
+end, true)
 for title, meet in pairs {
   ["a call"] = function(wallets) wallets(1, { timeout = 3000 }):visit() end,
   ["a call with a shorter key"] = function(wallets)
@@ -192,6 +195,22 @@ for title, meet in pairs {
     local fault = ("the unsavable row of a sleeper, which %s meets after %g lifetimes"):format(title, lifetimes)
     FAULTS[fault] = unsavable_row(lifetimes, meet)
     FAULTS[fault .. " before its timer"] = unsavable_row(lifetimes, meet, true)
+  end
+end
+
+-- The fault has lasted for the whole sleep, and the sleeper meets only its end.
+for _, condition in ipairs { "unsavable", "locked", "failing" } do
+  for _, ms in ipairs { 60, 250, 1000 } do
+    for order, is_before_timer in pairs { after = false, before = true } do
+      local fault = ("the %s row of a sleeper, which heals %d ms after a call %s its timer"):format(condition, ms, order)
+      FAULTS[fault] = { only = "PostgreSQL", spares = 1, function(c)
+        c.database:set_row("sleeper:1", condition)
+        c:sleep(1.35 * LIFETIME)
+        if is_before_timer then set_clocks_back(c, 1.35 * LIFETIME - LIFETIME // 3 + 2 * SETTLING_MS) end
+        c[1]:run(function() actor "sleeper"(1, { timeout = ms, key = "k", key_lifetime = LIFETIME }):pay() end)
+        c.database:set_row("sleeper:1", "healthy")
+      end }
+    end
   end
 end
 
@@ -271,6 +290,23 @@ describe("with PostgreSQL, a sleeper's key", function()
     c[1]:start()
     c:sleep(SETTLING_MS)
     assert.equal(2 * WALLETS - 1, pay(c[1]))
+  end)
+end)
+
+describe("with PostgreSQL, the key of an awake actor", function()
+  after_each(folders.remove)
+
+  it("expires although its saves keep meeting brief locks", function()
+    local c <close> = testing.cluster { nodes = 1, actors = { write(SOURCE), storage = "postgresql:///keys" } }
+    pay(c[1])
+    for _ = 1, 16 do
+      c.database:set_row("waker:1", "locked")
+      local err = c[1]:run(function() return select(2, actor "waker"(1, { timeout = 100 }):visit()) end)
+      assert.equal("timeout", err.code)
+      c.database:set_row("waker:1", "healthy")
+      c:sleep(LIFETIME // 10)
+    end
+    assert.equal(2 * WALLETS, pay(c[1]))
   end)
 end)
 

@@ -67,11 +67,11 @@ bool ph_child_find_key(const ph_child *c, uint64_t hash, ph_named *out) {
   return true;
 }
 
-bool ph_child_take_hold_up(const ph_child *c) {
+ph_hold_up ph_child_take_hold_up(const ph_child *c) {
   ph_handle *handle = &ph__saver_of(c)->handle;
-  bool was_held_up = handle->was_held_up;
-  handle->was_held_up = false;
-  return was_held_up;
+  ph_hold_up hold_up = (ph_hold_up)handle->hold_up;
+  handle->hold_up = PH_HOLD_UP_NONE;
+  return hold_up;
 }
 
 ph_key_counts ph_child_count_keys(const ph_child *c) {

@@ -195,10 +195,12 @@ static int declare_type(lua_State *L) {
   return 1;
 }
 
-/* once_take_hold_up(pid) -> see ph_child_take_hold_up */
+/* once_take_hold_up(pid) -> nil, "brief" or "lasting": see ph_child_take_hold_up */
 static int take_hold_up(lua_State *L) {
+  static const char *const names[] = {[PH_HOLD_UP_BRIEF] = "brief",
+                                      [PH_HOLD_UP_LASTING] = "lasting"};
   const ph_child *c = lph_once_child(L);
-  lua_pushboolean(L, c && ph_child_take_hold_up(c));
+  lua_pushstring(L, c ? names[ph_child_take_hold_up(c)] : NULL);
   return 1;
 }
 

@@ -36,7 +36,7 @@ typedef struct ph_handle {
   bool blocked;  /* progress needs nodes that are unreachable: see ph_hub_awaited */
   bool has_state, removes;
   bool is_stopped;     /* a stop has marked the row in the directory, and waits for `remove` */
-  bool was_held_up;    /* its row was locked or failing; the user clears this */
+  uint8_t hold_up;     /* ph_hold_up: the worst since the user has cleared this */
   bool dormant;        /* set by the user: nobody waits for the handle, so others may go first */
   uint64_t wake_at;    /* the sleep mark of the last write; 0: there is none */
   uint64_t cause;      /* of the tombstone (ph_ended.cause). That of an earlier one replaces it. */

@@ -216,8 +216,10 @@ static void postponed(ph_hub *h, ph_query *q, bool is_lasting) {
   claim *c = claim_of(q);
   c->is_sent = false;
   if (c->handle && is_lasting) {
-    c->handle->was_held_up = true;
+    c->handle->hold_up = PH_HOLD_UP_LASTING;
     ph__handle_block(c->handle, true);
+  } else if (c->handle && c->handle->hold_up == PH_HOLD_UP_NONE) {
+    c->handle->hold_up = PH_HOLD_UP_BRIEF;
   }
   advance(h, c);
 }
@@ -279,7 +281,7 @@ static void loaded(ph_hub *h, claim *c, int err) {
   const ph_intent *in = intent_of(c);
   bool exists = c->found.spec != NULL,
        matches = in && exists && ph__found_is(h, c->handle->row, &c->found, in);
-  if (err && ph_hub_row_problem(h, c->query.op.id)) c->handle->was_held_up = true;
+  if (err && ph_hub_row_problem(h, c->query.op.id)) c->handle->hold_up = PH_HOLD_UP_LASTING;
   if (!err && exists && in && !matches) err = ph__found_start(h, c->handle->row, &c->found);
   if (err)
     retry(h, c);

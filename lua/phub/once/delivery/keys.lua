@@ -137,9 +137,12 @@ end
 
 -- A database may grant the claim of a row and still reject its saves, which no sleeper notices.
 -- So a sleep beyond the period makes no key expire before prove_sleep. New keys begin after that sleep in any case.
-local function add_sleep(self, latest)
+-- Even a brief hold-up, of the claim or of that save, may be the end of a fault that has lasted for the whole sleep.
+---@param hold_up? "brief"|"lasting"  of the claim
+local function add_sleep(self, latest, hold_up)
   local clock = self.clock
   if latest <= clock.ends then return end
+  if hold_up then return restart_clock(self) end
   if core.hub_database(self.hub) then clock.unproven_since = clock.ends end
   clock.ends = latest
 end
@@ -170,8 +173,9 @@ function keys.resume(self, records)
   if records and clock.has_segments then segments.repair_indexes(self) end
   local has_failed = records and records[FAILED_START][""]
   if has_failed then self:put(FAILED_START, nil) end
+  local hold_up = core.once_take_hold_up(self.pid)
   local is_doubtful = clock.is_suspended or clock.unproven_since or has_failed
-  if core.once_take_hold_up(self.pid) or is_doubtful then restart_clock(self) end
+  if hold_up == "lasting" or is_doubtful then restart_clock(self) end
   local proven, latest = read_clock(self)
   local was_idle = records and not records[instances.JOURNAL][""]
   local may_have_slept = was_idle and clock.last and not clock.is_paused
@@ -180,7 +184,7 @@ function keys.resume(self, records)
     restart_clock(self, since)
     latest = select(2, read_clock(self))
   end
-  if may_have_slept and proven <= wake_deadline(clock) then add_sleep(self, latest) end
+  if may_have_slept and proven <= wake_deadline(clock) then add_sleep(self, latest, hold_up) end
   if not core.once_has_timer() or is_timer_late(clock, latest) then set_timer(self) end
 end
 
@@ -433,7 +437,8 @@ function keys.expire(self)
   local clock = self.clock
   if not clock then return end
   if clock.unproven_since then prove_sleep(self) end
-  if core.once_take_hold_up(self.pid) then restart_clock(self) end
+  -- The saves of a busy child may meet a brief lock in every period, and its keys must still expire.
+  if core.once_take_hold_up(self.pid) == "lasting" then restart_clock(self) end
   local now = proven_time(self)
   if not self.sweep and now < (self.sweeps_at or now) then return start_period(self, clock.period) end
   local sweep = self.sweep or sweeps.new(self)
