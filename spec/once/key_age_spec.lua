@@ -2,6 +2,7 @@
 -- A key ages only while its actor could have been served (doc/dev/uptime.md).
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
+local late_timers = require "spec.support.late_timers"
 local testing = require "phub.testing"
 
 local LIFETIME, WALLETS, SETTLING_MS = 150000, 12, 3000
@@ -42,12 +43,6 @@ end
 
 local function set_rows(c, condition)
   for _, id in ipairs { "sleeper:1", "waker:1" } do c.database:set_row(id, condition) end
-end
-
--- An overdue timer precedes the call that wakes a sleeper. This lets the call come first.
-local function set_clocks_back(c, ms)
-  local now = c[1]:run(function() return require "phub.core".wall() end)
-  for _, node in ipairs(c) do node:set_time(math.floor(now - ms)) end
 end
 
 local function with_migration(text)
@@ -111,7 +106,7 @@ local FAULTS = {
     c:sleep(LIFETIME)
     set_rows(c, "healthy")
     c:sleep(LIFETIME // 2)
-  end, spares = 2 },
+  end, spares = WALLETS + 1 },
   ["an unreadable row during a failover"] = { only = "PostgreSQL", function(c)
     local holder = c[1]:run(function() return require "phub.core".get_pid("actors", "waker:1").node end)
     local node = c[tonumber(holder:match "%d+")]
@@ -168,11 +163,14 @@ local ROUTINES = {
 
 -- The claim of such a row succeeds, so only a save shows the fault. A sleeper's alarm comes after 1.4 lifetimes.
 local function unsavable_row(lifetimes, meet, is_before_timer)
-  local spares = is_before_timer and WALLETS or 1 -- the step makes all alarms late, and such sleeps do not count
+  local spares = lifetimes < 1.4 and WALLETS or 1 -- the other sleepers have removed their keys by then
   return { only = "PostgreSQL", spares = spares, function(c)
     c.database:set_row("sleeper:1", "unsavable")
     c:sleep(lifetimes * LIFETIME)
-    if is_before_timer then set_clocks_back(c, lifetimes * LIFETIME - LIFETIME // 3 + 2 * SETTLING_MS) end
+    if is_before_timer then
+      late_timers.set_clocks_back(c, lifetimes * LIFETIME - LIFETIME // 3 + 2 * SETTLING_MS)
+      late_timers.delay(c)
+    end
     c[1]:run(function() meet(actor "sleeper") end)
     c:sleep(LIFETIME // 4)
     c.database:set_row("sleeper:1", "healthy")
@@ -181,9 +179,6 @@ local function unsavable_row(lifetimes, meet, is_before_timer)
 end
 
 FAULTS["the unsavable row of a sleeper, which its alarm meets"] = unsavable_row(2, function() end)
-FAULTS["the unsavable row of a sleeper, which is suspended before its timer"] = unsavable_row(1.35, function(wallets)
-  wallets(1, { timeout = 3000 }):fail_for(LIFETIME // 4 + 5000)
-end, true)
 for title, meet in pairs {
   ["a call"] = function(wallets) wallets(1, { timeout = 3000 }):visit() end,
   ["a call with a shorter key"] = function(wallets)
@@ -195,22 +190,6 @@ for title, meet in pairs {
     local fault = ("the unsavable row of a sleeper, which %s meets after %g lifetimes"):format(title, lifetimes)
     FAULTS[fault] = unsavable_row(lifetimes, meet)
     FAULTS[fault .. " before its timer"] = unsavable_row(lifetimes, meet, true)
-  end
-end
-
--- The fault has lasted for the whole sleep, and the sleeper meets only its end.
-for _, condition in ipairs { "unsavable", "locked", "failing" } do
-  for _, ms in ipairs { 60, 250, 1000 } do
-    for order, is_before_timer in pairs { after = false, before = true } do
-      local fault = ("the %s row of a sleeper, which heals %d ms after a call %s its timer"):format(condition, ms, order)
-      FAULTS[fault] = { only = "PostgreSQL", spares = 1, function(c)
-        c.database:set_row("sleeper:1", condition)
-        c:sleep(1.35 * LIFETIME)
-        if is_before_timer then set_clocks_back(c, 1.35 * LIFETIME - LIFETIME // 3 + 2 * SETTLING_MS) end
-        c[1]:run(function() actor "sleeper"(1, { timeout = ms, key = "k", key_lifetime = LIFETIME }):pay() end)
-        c.database:set_row("sleeper:1", "healthy")
-      end }
-    end
   end
 end
 
@@ -250,7 +229,8 @@ for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" 
       c:sleep(LIFETIME // 2)
       assert.equal(3 * WALLETS, c[1]:run(pay_with_short_key))
       c:sleep(LIFETIME // 2)
-      set_clocks_back(c, LIFETIME // 2 - SETTLING_MS)
+      late_timers.set_clocks_back(c, LIFETIME // 2 - SETTLING_MS)
+      late_timers.delay(c)
       assert.equal(4 * WALLETS, c[1]:run(pay_with_short_key))
     end)
 

@@ -31,7 +31,9 @@ static void insert(ph_hub *h, ph_types *list, ph_declared type) {
 uint64_t ph_hub_declare_type(ph_hub *h, ph_key name, uint64_t version) {
   ph_uptime *u = &h->uptime;
   ph_declared own = {.name = ph_hash(name.p, name.n, 0), .version = version};
-  if (!find(&u->own_types, own.name)) {
+  const ph_declared *declared = find(&u->own_types, own.name);
+  if (declared && declared->has_bad_row) return INT64_MAX;
+  if (!declared) {
     insert(h, &u->own_types, own);
     u->doubted_at = ph__uptime_now(h);
   }
@@ -39,12 +41,16 @@ uint64_t ph_hub_declare_type(ph_hub *h, ph_key name, uint64_t version) {
   return known && known->version == version ? known->since : INT64_MAX;
 }
 
-void ph__types_note_unreadable(ph_hub *h, ph_key id) {
+void ph__types_declare_default(ph_hub *h) {
+  insert(h, &h->uptime.own_types, (ph_declared){.name = ph_hash("", 0, 0)});
+}
+
+void ph__types_note_bad_row(ph_hub *h, ph_key id) {
   const char *colon = memchr(id.p, ':', id.n);
-  if (!colon) return;
-  size_t name_len = (size_t)(colon - (const char *)id.p);
+  size_t name_len = colon ? (size_t)(colon - (const char *)id.p) : 0;
   ph_declared *own = find(&h->uptime.own_types, ph_hash(id.p, name_len, 0));
-  if (own) own->has_unreadable_row = true;
+  if (!own) own = find(&h->uptime.own_types, ph_hash("", 0, 0));
+  if (own) own->has_bad_row = true;
 }
 
 /* While members differ in a version, one of them moves `since` in each probe. */
@@ -52,9 +58,9 @@ void ph__types_confirm(ph_hub *h) {
   ph_uptime *u = &h->uptime;
   for (uint32_t i = 0; i < u->own_types.count; i++) {
     ph_declared own = u->own_types.all[i], *known = find(&u->types, own.name);
-    bool was_startable = known && known->version == own.version && !own.has_unreadable_row;
+    bool was_startable = known && known->version == own.version && !own.has_bad_row;
     own.since = was_startable ? known->since : u->count.ms;
-    u->own_types.all[i].has_unreadable_row = false;
+    u->own_types.all[i].has_bad_row = false;
     own.is_confirmed = true;
     if (known)
       *known = own;

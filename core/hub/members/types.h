@@ -14,8 +14,8 @@ enum { PH_DECLARED_FIELDS = 4 };
 typedef struct ph_declared {
   uint64_t name; /* its hash */
   uint64_t version, since;
-  bool is_confirmed;       /* since the count has last advanced */
-  bool has_unreadable_row; /* of an own type: found since this node's last confirmation */
+  bool is_confirmed; /* since the count has last advanced */
+  bool has_bad_row;  /* of an own type: found since this node's last confirmation */
 } ph_declared;
 
 typedef struct ph_types {
@@ -23,9 +23,11 @@ typedef struct ph_types {
   uint32_t count;
 } ph_types;
 
-/* A sleeper that cannot be looked up does not start, so the fault cannot be stored with that child.
+/* With a database, all children of no declared type belong to the type "", of version 0. */
+void ph__types_declare_default(ph_hub *h);
+/* A fault cannot be stored with a child whose row is unreadable, or stays locked or failing.
  * Instead, the time of its whole type ("TYPE:NAME") begins again with the next probe. */
-void ph__types_note_unreadable(ph_hub *h, ph_key id);
+void ph__types_note_bad_row(ph_hub *h, ph_key id);
 void ph__types_confirm(ph_hub *h);
 void ph__types_drop_unconfirmed(ph_hub *h);
 void ph__types_write(const ph_hub *h, ph_buf *out);

@@ -289,7 +289,7 @@ end
 -- An earlier deploy of the same version may have had a failing migration.
 local function startable_since(instance)
   local def = instance.def
-  if def.is_hidden then return 0 end
+  if def.is_hidden then return nil end
   if instance.is_migrated then return math.maxinteger end
   return core.hub_declare_type(registry.HUB, def.name, def.state_version)
 end

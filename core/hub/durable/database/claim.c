@@ -211,16 +211,16 @@ static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
   if (is_save(op->kind)) prepare_save(h, c, op, records);
 }
 
+static void note_hold_up(claim *c, ph_hold_up hold_up) {
+  if (c->handle && c->handle->hold_up < hold_up) c->handle->hold_up = (uint8_t)hold_up;
+}
+
 /* A deletion may now replace the write. */
 static void postponed(ph_hub *h, ph_query *q, bool is_lasting) {
   claim *c = claim_of(q);
   c->is_sent = false;
-  if (c->handle && is_lasting) {
-    c->handle->hold_up = PH_HOLD_UP_LASTING;
-    ph__handle_block(c->handle, true);
-  } else if (c->handle && c->handle->hold_up == PH_HOLD_UP_NONE) {
-    c->handle->hold_up = PH_HOLD_UP_BRIEF;
-  }
+  note_hold_up(c, is_lasting ? PH_HOLD_UP_LASTING : PH_HOLD_UP_BRIEF);
+  if (c->handle && is_lasting) ph__handle_block(c->handle, true);
   advance(h, c);
 }
 
@@ -281,7 +281,7 @@ static void loaded(ph_hub *h, claim *c, int err) {
   const ph_intent *in = intent_of(c);
   bool exists = c->found.spec != NULL,
        matches = in && exists && ph__found_is(h, c->handle->row, &c->found, in);
-  if (err && ph_hub_row_problem(h, c->query.op.id)) c->handle->hold_up = PH_HOLD_UP_LASTING;
+  if (err && ph_hub_row_problem(h, c->query.op.id)) note_hold_up(c, PH_HOLD_UP_LASTING);
   if (!err && exists && in && !matches) err = ph__found_start(h, c->handle->row, &c->found);
   if (err)
     retry(h, c);

@@ -35,7 +35,7 @@ static void wake(ph_hub *h, ph_key id, const ph_found *f) {
 static void looked_up(ph_hub *h, ph_query *q, int err) {
   lookup *x = PH_CONTAINER(q, lookup, query);
   h->session->poll.lookups--;
-  if (err && ph_hub_row_problem(h, q->op.id)) ph__types_note_unreadable(h, q->op.id);
+  if (err && ph_hub_row_problem(h, q->op.id)) ph__types_note_bad_row(h, q->op.id);
   if (!err && x->found.spec) wake(h, q->op.id, &x->found);
   const ph_nodeent *node = x->asker ? ph_sys_peer(h->sys, x->asker) : h->self.node;
   ph_member *asker = node && err != PH_ENOTALIVE ? ph__member(h, node) : NULL;

@@ -500,6 +500,7 @@ int ph__session_begin(ph_hub *h) {
   ph__setbacks_begin(h);
   ph__watch_begin(h);
   ph__wakeups_begin(h);
+  ph__types_declare_default(h);
   return 0;
 }
 

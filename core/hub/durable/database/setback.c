@@ -109,6 +109,7 @@ void ph__setback_add(ph_hub *h, ph_query *q, const char *why) {
   ph_note(h->env, "a write waits for its row", x->id, x->id_len);
   x->level += known && x->level < SLOWEST;
   record_failure(h, x, why, x->level == LASTING);
+  if (x->level >= LASTING) ph__types_note_bad_row(h, q->op.id);
   ph_list_push(may_be_overtaken(q) ? &x->writes : x->writes.next, &q->list);
   PH_EACH_SAFE(ph_query, waiting, &x->writes, list)
     if (waiting->postponed) waiting->postponed(h, waiting, x->level >= LASTING);

@@ -160,8 +160,9 @@ DEFAULT.owner_of = nothing
 DEFAULT.name_run = nothing
 
 --- The hub's uptime since which the deployed code could have started the child. math.maxinteger: no time is proven.
----@type fun(state: any): integer
-DEFAULT.startable_since = function() return 0 end
+--- nil: the child has no declared type.
+---@type fun(state: any): integer?
+DEFAULT.startable_since = function() return nil end
 
 --- Operators restore such children one by one.
 ---@type boolean

@@ -109,9 +109,15 @@ local function set_timer(self, keeps_due)
   demand_uptime(self)
 end
 
+-- The saves of a busy child may meet a brief lock in every period, and its keys must still expire.
+local function drop_held_up_time(self)
+  if core.once_take_hold_up(self.pid) == "lasting" then restart_clock(self) end
+end
+
 -- Moves `now` to the present. Returns the latest time.
 local function advance(self)
   local clock = self.clock
+  drop_held_up_time(self)
   local proven, latest = read_clock(self)
   local pause = math.max(latest - clock.ends, 0)
   local gain = math.max(proven - pause - clock.now, 0)
@@ -157,10 +163,20 @@ local function prove_sleep(self)
 end
 
 -- A timer that was saved by a wall clock that was ahead would wake the child late, and its sleep would then not count.
+-- An unproven sleep needs its timer at once, because the child forgets a hold-up when it falls asleep again.
 local function is_timer_late(clock, latest)
   local _, _, due = core.server_running_timer(core.once_timer)
   local longest_wait = math.max(clock.ends - latest, 0) + clock.period // STEPS_PER_PERIOD + LATE_WAKE_MS
+  if clock.unproven_since then longest_wait = 0 end
   return due ~= nil and due - core.wall() > longest_wait
+end
+
+-- Children without a type share the default one, which keeps the faults of their rows.
+local function startable_since(self)
+  local since = self.host.startable_since(self.state)
+  if since then return since end
+  if core.hub_database(self.hub) then return core.hub_declare_type(self.hub, "", 0) end
+  return 0
 end
 
 --- Continues the clock in a new instance, and sets the timer if the last instance could not save it.
@@ -179,7 +195,7 @@ function keys.resume(self, records)
   local proven, latest = read_clock(self)
   local was_idle = records and not records[instances.JOURNAL][""]
   local may_have_slept = was_idle and clock.last and not clock.is_paused
-  local since = self.host.startable_since(self.state)
+  local since = startable_since(self)
   if since > clock.uptime then
     restart_clock(self, since)
     latest = select(2, read_clock(self))
@@ -437,8 +453,7 @@ function keys.expire(self)
   local clock = self.clock
   if not clock then return end
   if clock.unproven_since then prove_sleep(self) end
-  -- The saves of a busy child may meet a brief lock in every period, and its keys must still expire.
-  if core.once_take_hold_up(self.pid) == "lasting" then restart_clock(self) end
+  drop_held_up_time(self)
   local now = proven_time(self)
   if not self.sweep and now < (self.sweeps_at or now) then return start_period(self, clock.period) end
   local sweep = self.sweep or sweeps.new(self)
