@@ -276,6 +276,18 @@ end)
 describe("with PostgreSQL, the key of an awake actor", function()
   after_each(folders.remove)
 
+  it("expires beside a bad row of its type, although its calls keep being rolled back", function()
+    local c <close> = testing.cluster { nodes = 1, actors = { write(SOURCE), storage = "postgresql:///keys" } }
+    pay(c[1])
+    c.database:set_row("waker:2", "unsavable")
+    c[1]:run(function() actor "waker"(2, { timeout = 100 }):visit() end)
+    for _ = 1, 30 do
+      assert.is_true(c[1]:run(function() return select(2, actor "waker"(1):check(math.huge)).rolled_back end))
+      c:sleep(LIFETIME // 20)
+    end
+    assert.equal(2, c[1]:run(function() return actor "waker"(1, { key = "k", key_lifetime = LIFETIME }):pay() end))
+  end)
+
   it("expires although its saves keep meeting brief locks", function()
     local c <close> = testing.cluster { nodes = 1, actors = { write(SOURCE), storage = "postgresql:///keys" } }
     pay(c[1])

@@ -195,7 +195,7 @@ function keys.resume(self, records)
   local proven, latest = read_clock(self)
   local was_idle = records and not records[instances.JOURNAL][""]
   local may_have_slept = was_idle and clock.last and not clock.is_paused
-  local since = startable_since(self)
+  local since = records and startable_since(self) or 0 -- a parked instance has been running
   if since > clock.uptime then
     restart_clock(self, since)
     latest = select(2, read_clock(self))
