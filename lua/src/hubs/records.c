@@ -197,8 +197,8 @@ static int declare_type(lua_State *L) {
 
 /* once_take_hold_up(pid) -> nil, "brief" or "lasting": see ph_child_take_hold_up */
 static int take_hold_up(lua_State *L) {
-  static const char *const names[] = {[PH_HOLD_UP_BRIEF] = "brief",
-                                      [PH_HOLD_UP_LASTING] = "lasting"};
+  static const char *const names[] = {
+      [PH_HOLD_UP_BRIEF] = "brief", [PH_HOLD_UP_LASTING] = "lasting"};
   const ph_child *c = lph_once_child(L);
   lua_pushstring(L, c ? names[ph_child_take_hold_up(c)] : NULL);
   return 1;
