@@ -1,6 +1,9 @@
 -- extra: generated faults of a row, in many simulated clusters
 -- If a call has waited for a child's row, the time of that fault does not make the child's keys expire
 -- (doc/dev/uptime.md). PHUB_SPEC_SEEDS=n runs n histories, from the seed PHUB_SPEC_SEED.
+--
+-- The histories leave out the two exceptions of doc/api/idempotency.md. Each has one fault, which is met after more than
+-- a period, and a node stops or joins only after the fault has been stored.
 local first_seed = require "spec.support.seed"
 local folders = require "spec.support.folders"
 local late_timers = require "spec.support.late_timers"
