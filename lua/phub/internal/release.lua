@@ -5,9 +5,9 @@ local release = {}
 
 ---@alias phub.release integer
 
---- The first release after commit 72584a6e.
+--- The first release after commit 888a6e00.
 ---@type phub.release
-release.V0_8 = 8
+release.V0_9 = 9
 
 --- True if a reachable member or observer of the hub runs a release before `since`. Such a node may still join later.
 ---@type fun(hub: string, since: phub.release): boolean

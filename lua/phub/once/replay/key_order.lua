@@ -1,12 +1,11 @@
 -- Decides how a run orders keys that are tables, for lua/src/process/pairs.c, which asks only when it meets one.
 --
--- 0.7.0 orders them by their addresses. A run keeps that order if it may have passed a loop with it, or may continue on
--- a node of that release. The decision is a note on the run's message, so a replay finds it.
+-- 0.7.0 orders them by their addresses. A run keeps that order if it may have passed a loop with it.
+-- The decision is a note on the run's message, so a replay finds it.
 local core = require "phub.core"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local program = require "phub.internal.program"
-local release = require "phub.internal.release"
 
 local key_order = {}
 
@@ -14,8 +13,7 @@ local UNORDERED = "a replay may visit these keys in another order, because only 
   "Use strings or numbers as keys, such as ids, or keep a list"
 
 local function decide(self, run)
-  local is_old = journal.is_retracing(self, run) or release.has_members_before(self.hub, release.V0_8)
-  return is_old and "address" or "fields"
+  return journal.is_retracing(self, run) and "address" or "fields"
 end
 
 --- nil for code that no replay repeats.
