@@ -94,6 +94,12 @@ int ph_send_after_named(ph_sys *s, uint64_t due, const char *name, size_t n, ph_
   return arm(s, due, 0, name, n, node, m, out);
 }
 
+void ph_tie_timer(ph_sys *s, ph_ref ref) {
+  ph_refobj *o = ph__ref_find(s, ref);
+  ph_proc *receiver = o && o->kind == PH_R_TIMER ? ph_proc_find(s, o->target_pid) : NULL;
+  if (receiver) ph_list_push(&receiver->watched, &o->target);
+}
+
 bool ph_cancel_timer(ph_sys *s, ph_ref ref, uint64_t *left_ms) {
   ph_refobj *o = ph__ref_find(s, ref);
   if (!o || o->kind != PH_R_TIMER) return false;

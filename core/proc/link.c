@@ -72,7 +72,7 @@ int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, bool kill, void 
   if (kill && ph_reason_is(reason, "kill")) {
     reason = ph_reason_get(s, PH_REASON_KILLED);
   } else if (to->trap_exit) {
-    ph_msg *m = ph__msg_notice(s, mem, PH_C_EXIT, from, 0, reason);
+    ph_msg *m = ph__msg_notice(s, mem, PH_C_EXIT, from, kill ? PH_SENT_SIGNAL : 0, reason);
     if (!m) return PH_ENOMEM;
     ph_deliver(to, m);
     return 0;

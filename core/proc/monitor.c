@@ -188,8 +188,10 @@ void ph__watched_end(ph_sys *s, ph_refobj *o, ph_bytes *reason) {
     ph__tell_down(s, e, ref, reason, serial);
     break;
   }
-  case PH_R_TIMER:
-    break; /* watches nothing */
+  case PH_R_TIMER: /* see ph_tie_timer */
+    ph__ref_remove(s, o);
+    ph__after_free(s, o);
+    break;
   }
 }
 

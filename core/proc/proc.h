@@ -125,6 +125,10 @@ typedef struct ph_msg {
   uint8_t data[];
 } ph_msg;
 
+/* ph_msg.ref of an EXIT that a process has sent on purpose. That of a link's EXIT is 0. A hub may
+ * replace either by a mark of its own. */
+enum { PH_SENT_SIGNAL = 2 };
+
 static inline bool ph_msg_hands_over(const ph_msg *m) {
   return m->cls == PH_C_CAPTURE || m->cls == PH_C_ALTER || m->cls == PH_C_MERGE;
 }
@@ -207,7 +211,7 @@ typedef struct ph_proc {
   ph_msgq mailbox;
   struct ph_proc *rq_next;
   ph_bytes *killed;        /* exit signal that has yet to end it */
-  ph_list watched;         /* ph_refobj.target: monitors and calls on it */
+  ph_list watched;         /* ph_refobj.target: monitors and calls on it, and its tied timers */
   ph_ties *ties;           /* made when needed, NULL: there are none */
   void *data;              /* the behaviour's */
   const ph_parent *parent; /* it is somebody's child: see ph_adopt */
@@ -605,6 +609,8 @@ ph_pid ph_whereis(ph_sys *s, const char *name, size_t n);              /* 0: unk
 int ph_send_after(ph_sys *s, uint64_t due, ph_pid to, ph_msg *m, ph_ref *out) PH_MUST_CHECK;
 int ph_send_after_named(ph_sys *s, uint64_t due, const char *name, size_t n, ph_nodeent *node,
                         ph_msg *m, ph_ref *out) PH_MUST_CHECK;
+/* Makes a new timer for a local pid end with its receiver. */
+void ph_tie_timer(ph_sys *s, ph_ref ref);
 bool ph_cancel_timer(ph_sys *s, ph_ref ref, uint64_t *left_ms); /* false: fired or unknown */
 bool ph_move_timer(ph_sys *s, ph_ref ref, uint64_t due);        /* likewise */
 

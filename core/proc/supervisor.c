@@ -102,6 +102,11 @@ static void drop_reason(ph_sup *s) {
   s->reason = NULL;
 }
 
+static void restart_after_mailbox(ph_sup *s, ph_sup_child *c) {
+  c->restarting = true;
+  ph_list_push(&s->again, &c->due);
+}
+
 static void start_failed(ph_sup *s, ph_sup_child *c) {
   s->step = IDLE;
   ph__sup_say_why(s, s->job == J_RECOVER ? PH_LOG_WARN : PH_LOG_INFO, "could not start", c,
@@ -118,9 +123,8 @@ static void start_failed(ph_sup *s, ph_sup_child *c) {
   case J_RESTART:
     ph__sup_answer(s, PH_ESTARTFAILED, 0, c);
     break;
-  default: /* after what waits in the mailbox */
-    c->restarting = true;
-    ph_list_push(&s->again, &c->due);
+  default:
+    restart_after_mailbox(s, c);
   }
   drop_reason(s);
 }
@@ -139,6 +143,7 @@ static outcome start_step(ph_sup *s) {
   }
   if (!s->asked) {
     s->asked = true;
+    if (s->job == J_RECOVER) c->received = s->p->received;
     s->host.start(s->host.ctx, s, c, ++s->token);
   }
   if (!s->answered) return WAITS;
@@ -266,6 +271,13 @@ static void restart(ph_sup *s, ph_sup_child *c) {
               s->cfg.strategy == PH_ONE_FOR_ALL ? ph_sup_next(s, NULL) : c);
 }
 
+/* True if an unread message has already waited for the child's last restart. It must not wait for
+ * another one, or children that keep crashing would shut out all requests. */
+static bool has_delayed_message(const ph_sup *s, const ph_sup_child *c) {
+  uint64_t read = s->p->received - s->p->mailbox.count;
+  return read < c->received;
+}
+
 /* a child has ended by itself */
 static void look_at_dead(ph_sup *s) {
   ph_sup_child *c = PH_CONTAINER(s->dead.next, ph_sup_child, due);
@@ -274,7 +286,9 @@ static void look_at_dead(ph_sup *s) {
   ph__sup_say(s, PH_LOG_INFO, again ? "ended, is restarted" : "ended", c);
   ph__sup_release(c);
   ph__sup_forget(c);
-  if (again)
+  if (again && has_delayed_message(s, c))
+    restart_after_mailbox(s, c);
+  else if (again)
     restart(s, c);
   else if (c->restart == PH_RESTART_TEMPORARY)
     ph__sup_discard(c);
@@ -316,10 +330,10 @@ static void request_free(ph_sup *s, request *r) {
 
 static void ask_add(ph_sup *s, request *r) {
   ph_sup_child *c = ph__sup_child_find(s, r->child->id, r->child->id_len);
-  if (c && !c->proc && !c->restarting) {
+  if (c && !c->proc) {
     ph__sup_answer(s, PH_EPRESENT, 0, NULL);
   } else if (c) {
-    ph__sup_answer(s, PH_EALREADY, c->proc ? c->proc->pid : 0, NULL);
+    ph__sup_answer(s, PH_EALREADY, c->proc->pid, NULL);
   } else if (ph_sup_add(s, r->child)) {
     ph__sup_no_memory(s);
   } else {

@@ -54,8 +54,9 @@ typedef struct ph_sup_child { /* to be read; the machine alone writes */
   ph_proc *proc;    /* NULL: it does not run */
   ph_bytes *reason; /* in `dead`: why it ended */
   uint64_t shutdown;
+  uint64_t received; /* ph_proc.received of the supervisor when the child's last restart began */
   uint8_t restart, supervisor;
-  bool restarting; /* its restart failed and is tried again */
+  bool restarting; /* its restart waits for the messages in the mailbox */
   bool stopping;
   bool held;  /* its next end is one that was asked for */
   bool ended; /* the host has yet to release what it holds for the process */

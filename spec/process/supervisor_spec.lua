@@ -282,7 +282,7 @@ describe("a supervisor's restarts", function()
     assert.equal("restarting", pid_of(sup, "a"))
     refused("restarting", supervisor.restart_child(sup, "a"))
     refused("restarting", supervisor.delete_child(sup, "a"))
-    assert.is_nil(refused("already_started", supervisor.start_child(sup, spec "a")).pid)
+    assert.is_nil(refused("already_present", supervisor.start_child(sup, spec "a")).pid)
     fail = false
     soon(function() return type(pid_of(sup, "a")) == "userdata" end)
     stop(sup)

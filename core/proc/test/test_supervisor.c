@@ -251,7 +251,7 @@ static void what_waits_comes_before_the_next_try(void **state) {
   assert_non_null(w.restarting);
   assert_int_equal(restart.err, PH_ERESTARTING);
   assert_int_equal(delete_.err, PH_ERESTARTING);
-  assert_int_equal(add.err, PH_EALREADY);
+  assert_int_equal(add.err, PH_EPRESENT);
   assert_true(add.a.pid == 0);
   assert_int_equal(end.err, 0);
   JOURNAL(&w, "-a!a"); /* ended for good: no further try */

@@ -121,6 +121,7 @@ static int start(lua_State *L, bool link) {
   if (rc < 0) return lph_error(L, rc, "%s", path);
   lph_proc *lp = lph_server_new(ctx, L, lph_self(ctx));
   if (!lp) return lph_error(L, PH_ENOMEM, NULL);
+  lp->detached = !link && ctx->cur->kind != LPH_T_START;
   /* the main chunk's process stands for the OS process: it is linked to nothing by a start */
   rc = prepare(ctx, lp, &o, link && ctx->cur->proc != &ctx->main_proc);
   if (rc == 0 && ctx->has_once) rc = lph_once_keep_args(L, lp, 2);

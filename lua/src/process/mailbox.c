@@ -207,16 +207,20 @@ static ph_msg *take(const lph_proc *lp, const lph_task *t) {
   return m;
 }
 
-/* What a hub asks of a server, and its timers, wait until the callback that receives here is over.
- * Another process has handled all that it has looked at when it receives again. */
+static bool waits_for_callback(const lph_proc *lp, const ph_msg *m) {
+  if (m->cls == PH_C_STOP) return lp->module != NULL;
+  return m->cls == PH_C_MARK || m->cls == PH_C_TIMER || m->cls == PH_C_SAVE || ph_msg_hands_over(m);
+}
+
+/* What a hub asks of a server, its timers and its stop wait until the callback that receives here
+ * is over. Another process has handled all that it has looked at when it receives again. */
 static ph_msg *next_message(lph_proc *lp, lph_task *t) {
   ph_msg *m;
   while ((m = ph_unread(lp->p, lph_scanned(lp, t)))) {
     if (m->cls == PH_C_MARK && !lp->module) {
       ph_msg_free(lp->p->sys, take(lp, t));
       ph_marked(lp->p);
-    } else if (m->cls == PH_C_MARK || m->cls == PH_C_TIMER || m->cls == PH_C_SAVE ||
-               ph_msg_hands_over(m)) {
+    } else if (waits_for_callback(lp, m)) {
       t->scan = m;
     } else {
       break;
@@ -503,6 +507,7 @@ static int send_after(lua_State *L) {
     ph_msg_free(ctx->sys, m);
     return lph_error(L, rc, NULL);
   }
+  if (!to.name && to.pid == lph_self(ctx)) ph_tie_timer(ctx->sys, ref);
   lph_push_pid(L, ref);
   return 1;
 }

@@ -185,16 +185,27 @@ static int process_kill(lua_State *L) {
  * --------------------------------------------------------------------------------
  */
 
+/* Notes whether a server has a link that the process which started it has made. */
+static void set_attached(const lph_ctx *ctx, ph_pid server, ph_pid starter, bool attached) {
+  const ph_proc *p = ph_proc_find(ctx->sys, server);
+  lph_proc *lp = p && p->bh == &lph_server_bh ? p->data : NULL;
+  if (lp && lp->parent == starter) lp->attached = attached;
+}
+
 static int process_link(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_pid pid = lph_check_pid(L, 1);
-  return result(L, ph_link_procs(self_proc(L, ctx), pid));
+  int rc = ph_link_procs(self_proc(L, ctx), pid);
+  if (rc == 0) set_attached(ctx, pid, lph_self(ctx), true);
+  return result(L, rc);
 }
 
 static int process_unlink(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_pid pid = lph_check_pid(L, 1);
   ph_unlink(self_proc(L, ctx), pid);
+  set_attached(ctx, pid, lph_self(ctx), false);
+  set_attached(ctx, lph_self(ctx), pid, false);
   return result(L, 0);
 }
 

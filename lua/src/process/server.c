@@ -422,6 +422,12 @@ static int went_on(lua_State *L, int status, lua_KContext k) {
   return handled(L, t, status, &out) ? serve(L, t) : out;
 }
 
+/* A link that a detached server has made to its starter is like any other. */
+static bool is_parents_signal(const lph_proc *lp, const ph_msg *exit) {
+  if (exit->from != lp->parent) return false;
+  return !lp->detached || lp->attached || exit->ref == PH_SENT_SIGNAL;
+}
+
 /* the callback's name, or NULL for messages that are not for callbacks */
 static const char *callback_of(lph_proc *lp, const ph_msg *m) {
   switch ((ph_class)m->cls) {
@@ -432,7 +438,7 @@ static const char *callback_of(lph_proc *lp, const ph_msg *m) {
   case PH_C_STOP:
     return lp->p->exactly_once ? "terminate" : NULL;
   case PH_C_EXIT:
-    return m->from == lp->parent ? NULL : "handle_info";
+    return is_parents_signal(lp, m) ? NULL : "handle_info";
   case PH_C_CAPTURE:
   case PH_C_SAVE:
     return "prepare_handover_state";

@@ -32,7 +32,8 @@ int lph_stop(lua_State *L, lph_ctx *ctx) {
   if (to.err) return lph_error(L, to.err, NULL);
   memcpy(path, "reason", sizeof "reason");
   lph_task *t = lph_wait_begin(L, ctx);
-  if (to.pid == lph_self(ctx) && t == ctx->cur)
+  ph_pid pid = to.name && !to.remote ? ph_whereis(ctx->sys, to.name, to.len) : to.pid;
+  if (pid == lph_self(ctx) && t == ctx->cur)
     return lph_raise(L, PH_ECANNOTWAIT, "a process cannot wait for its own end");
   ph_bytes *reason = lph_pack_reason(ctx, L, 2, path, sizeof path, &rc);
   if (!reason) return lph_error(L, rc, "%s", path);
