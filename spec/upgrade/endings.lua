@@ -87,7 +87,6 @@ local LIST = [[
   table.sort(ids)
   return table.concat(ids, " ") ]]
 
--- The previous release ends no child during a move, and drops the states for which its strategy has no answer.
 local function run(migration, handover, from, to)
   local c = cluster.start(0, { hub = false })
   local leaver = c:add { env = ENVIRONMENTS[from] }
@@ -97,10 +96,9 @@ local function run(migration, handover, from, to)
   successor:eval(SETUP, migration, handover)
   eventually(function() return #leaver:eval "return phub.nodes 'h'" == 1 end, WAIT_MS)
   assert(leaver:eval "return next(phub.process_list('h', 'local'))", "the children have moved too early")
-  if from == "new" then leaver:eval_within(WAIT_MS, BEGIN_TO_END, handover) end
+  leaver:eval_within(WAIT_MS, BEGIN_TO_END, handover)
   leaver:eval_within(WAIT_MS, "phub.stop 'h'")
-  local expected = from == "new" and "counts obeys" or "counts finishes obeys terminates"
-  eventually(function() return successor:eval(LIST) == expected end, WAIT_MS)
+  eventually(function() return successor:eval(LIST) == "counts obeys" end, WAIT_MS)
   local count = successor:eval_within(WAIT_MS, "return phub.call('h', 'counts', 'add', 40000)")
   assert(count == (handover and 2 or 1), ("%s, %s to %s: the count is %s"):format(migration, from, to, count))
   for _, node in ipairs(c) do node:kill() end

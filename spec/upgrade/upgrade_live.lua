@@ -11,7 +11,7 @@ local other = arg[1] or error "which other tree?"
 local app = folders.new() .. "/app.lua"
 folders.write(app, [[
   local actor = require "phub.actor"
-  local is_old = not require "phub.internal.release".V0_8
+  local is_old = not require "phub.internal.release".V0_9
   local Board = actor("board", {
     rows = { lines = {} }, reads = { "page" }, public = { post = "text: string", page = "", leave = "" },
     view = function() return "open" end,

@@ -17,8 +17,7 @@ local NODES, CASTS, WAIT_MS = 3, 30, 90000
 -- A queue is full with five casts.
 local START = [[
   local actor = require "phub.actor"
-  local has_backlog, backlog = pcall(require, "phub.once.delivery.backlog")
-  if has_backlog then backlog.share.casts = 5 else require "phub.once.delivery.outbox".MOST_CASTS = 5 end
+  require "phub.once.delivery.backlog".share.casts = 5
   local Box = actor("box", { state = { n = 0 }, reads = { "get" } })
   function Box:get() return self end
   function Box:add(number)
@@ -97,36 +96,38 @@ local function await_count(name, count)
   assert(not call(name, "get").wrong, call(name, "get").wrong)
 end
 
-local function await_log(node, text)
-  eventually(function()
-    nodes[node]:eval "return true"
-    return nodes[node].process.errors:find(text, 1, true)
-  end, WAIT_MS)
+local TURNS_SENDER_BACK = [[
+  for instance in pairs(require "phub.once.delivery.backlog".watched) do
+    for _, pause in pairs(instance.id == ... and instance.pauses or {}) do
+      if next(pause.senders) then return true end
+    end
+  end ]]
+
+-- The relay's outbox is filled until it pauses the sender. The relay then moves to the sender's node.
+local function check_pause(name, sender_node, relay_node)
+  local sender, relay, sink = name .. ".sender", name .. ".relay", name .. ".sink"
+  place(sender, sender_node)
+  place(relay, relay_node)
+  set "IS_STUCK = true"
+  call(sender, "send", relay, sink, CASTS)
+  eventually(function() return nodes[relay_node]:eval(TURNS_SENDER_BACK, "box:" .. relay) end, WAIT_MS)
+  move(relay, sender_node)
+  set "IS_STUCK = false"
+  await_count(sink, CASTS)
 end
 
 local ok, err = xpcall(function()
   for i = 1, NODES do boot(i, OLD) end
-  place("import", 2)
-  call("import", "send", "import", "index", CASTS)
-  await_log(2, "the outbox is full")
   place("old", 2)
   assert(call("old", "order") == "exit")
 
   upgrade(1)
-  move("import", 1)
-  await_count("index", CASTS)
-
-  set "IS_STUCK = true"
-  place("sender", 3)
-  place("relay", 1)
-  call("sender", "send", "relay", "sink", CASTS)
-  await_log(3, "the target's outbox is full")
-  set "IS_STUCK = false"
-  await_count("sink", CASTS)
+  check_pause("to_new", 3, 1)
+  check_pause("to_old", 1, 2)
 
   place("new", 1)
   call("new", "loop")
-  assert(call("new", "get").key_order == "address", "a run has an order that a member could not repeat")
+  assert(call("new", "get").key_order == "fields", "a run orders keys by their addresses")
   assert(call("new", "order") == "exit")
   move("new", 3)
   nodes[1]:eval "IS_IN_TURN = true"
