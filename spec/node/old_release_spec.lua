@@ -33,7 +33,7 @@ describe("phub status", function()
   end)
 end)
 
-describe("the command, at a node of 0.6.0,", function()
+describe("the command, at a node that is too old,", function()
   local REFUSAL = " runs a phub older than 0.8.0; upgrade it, or use its own command"
   local function answering(answer) return { node = "old@host", ask = function() return answer end } end
 
@@ -47,9 +47,12 @@ describe("the command, at a node of 0.6.0,", function()
     end
   end)
 
-  it("restores nothing, since that node cannot store sealed replies ahead", function()
-    local _, err = require "phub.backup.client.session".open(answering { hub = "actors", is_upgraded = true })
-    assert.matches(REFUSAL, err.message, 1, true)
+  it("restores nothing, also through a node of 0.8.0 that works with it", function()
+    for _, has_database in ipairs { false, true } do
+      local plan = { hub = "actors", has_database = has_database, stages_bodies = true, window_bytes = 1000 }
+      local _, err = require "phub.backup.client.session".open(answering(plan))
+      assert.matches(REFUSAL, err.message, 1, true)
+    end
   end)
 
   it("does not count the tasks of an absent actor as erased", function()
@@ -66,6 +69,33 @@ describe("the command, at a node of 0.6.0,", function()
     local failures
     require "phub".run(function() failures = work.perform(session, job, function() return table.remove(items) end) end)
     assert.matches(REFUSAL, failures[1].error, 1, true)
+  end)
+end)
+
+describe("a restore", function()
+  after_each(folders.remove)
+
+  it("is not planned beside a node of 0.7.0, which cannot store a mark, although a backup is", function()
+    local folder = folders.new()
+    local function setup()
+      local storage = folder .. "/" .. require "phub".node.self():match "%d+"
+      require "phub.actor".start { cluster_size = 2, storage = storage }
+    end
+    local cluster <close> = testing.cluster { nodes = 2, setup = setup }
+    cluster:settle()
+    local function plan(is_backup)
+      local ask = require "phub.peer.ask"
+      local all = ask.all
+      function ask.all(...)
+        local answers, silent = all(...)
+        for node, hubs in pairs(answers) do hubs.actors.marks_restores = node:find "^n1@" and true end
+        return answers, silent
+      end
+      local made, err = require "phub.backup.node.plan"(nil, is_backup)
+      return made and #made.nodes or err.message
+    end
+    assert.matches("^n2@%S+ runs a phub older than 0.8.0", cluster[1]:run(plan, false))
+    assert.equal(2, cluster[1]:run(plan, true))
   end)
 end)
 

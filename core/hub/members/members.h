@@ -196,7 +196,7 @@ static inline bool ph__partitioned(const ph_member *m) {
 static inline bool ph__drained(const ph_member *m) {
   return m->drains % 2 != 0;
 }
-/* In ph_member.drains, while only unsteady.c drains it. For 0.7.0 this is part of the count. */
+/* In ph_member.drains, while only unsteady.c drains it. */
 #define PH_STEPPED_ASIDE (UINT64_C(1) << 31)
 static inline bool ph__has_stepped_aside(const ph_member *m) {
   return m->drains & PH_STEPPED_ASIDE;

@@ -62,7 +62,7 @@ end
 ---@param given table
 ---@param node phub.command.link
 local function explain_empty(given, node)
-  local declared = given[2] and node:ask { "actor_fields", given[1] } -- nil from a node of 0.7.0
+  local declared = given[2] and node:ask { "actor_fields", given[1] }
   for i = 2, #given do
     local field, operator, word = conditions.split(given[i])
     if operator == "=" and word:find "^=" then

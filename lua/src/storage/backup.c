@@ -61,7 +61,7 @@ static int backup_status(lua_State *L) {
   set_boolean(L, "is_ready", s.is_ready);
   set_boolean(L, "is_current", s.is_current);
   set_boolean(L, "backs_up_unflushed", ph_hub_backs_up_unflushed(hub->h));
-  set_boolean(L, "is_converted", true); /* nodes and commands of 0.7.0 read it */
+  set_boolean(L, "is_converted", true); /* nodes and commands of 0.8.0 read it */
   set_boolean(L, "is_founded", s.is_founded);
   set_boolean(L, "is_empty", ph_hub_is_empty(hub->h));
   set_integer(L, "id", s.id);
@@ -118,17 +118,15 @@ static int backup_flushed(lua_State *L) {
   return 1;
 }
 
-/* restore_hub(hub, entries, identity, announces, needs_empty_hub) -> true, or nil, err */
+/* restore_hub(hub, entries, identity, announces) -> true, or nil, err */
 static int restore_hub(lua_State *L) {
   ph_key entries = check_bytes(L, 2);
   uint64_t identity = (uint64_t)luaL_checkinteger(L, 3);
   bool announces = lua_toboolean(L, 4);
-  bool needs_empty_hub = lua_toboolean(L, 5);
   ph_hub *h = hub_with_directory(L);
   if (!h) return lph_no_hub(L);
   if (!ph_hub_pause_status(h).is_founded)
     return lph_error(L, PH_EBUSY, "the node has no cluster yet");
-  if (needs_empty_hub && !ph_hub_is_empty(h)) return result(L, PH_ESTORAGEUSED);
   return result(L, ph_hub_restore(h, entries, identity, announces));
 }
 

@@ -69,7 +69,7 @@ static bool drop_status(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, 
 }
 
 /* Node 3 gets the table from node 2, and never meets the counter's pair, the nodes 0 and 1.
- * Release 0.7.0 sends no names with a table. */
+ * A storage from before 0.8.0 may have a table without their names. */
 static sc *with_unmet_pair(const char *strategy, sc_storage storage, bool gets_names) {
   sc *s = sc_apart(4, strategy, storage);
   sc_crash(s, "3");

@@ -12,7 +12,7 @@ local messages = { PING = "phub.ping", NO_ACTOR = { reason = "no_actor" } }
 ---@field ttl? number  likewise: see phub.actor.send_options
 ---@field needs_actor? true  the message must not create the actor
 ---@field is_presence? true  a timer of phub.actor.presence calls the method
----@field takes_json? true  a reader may answer with the JSON text of its result, which one of 0.7.0 never does
+---@field takes_json? true  a reader may answer with the JSON text of its result
 ---@field [integer] any
 
 ---@class phub.actor.reply  the method's result at index 1, or a refusal

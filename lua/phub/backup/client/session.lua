@@ -65,7 +65,7 @@ end
 
 --- The next parts of what a node reads, joined. False: there are none.
 ---@param node string
----@param wanted? integer  bytes. A node of 0.7.0 sends one part
+---@param wanted? integer  bytes; by default one part
 ---@return (string|false)?, phub.error?
 function Remote:read(node, wanted)
   local pieces = {}
@@ -139,7 +139,8 @@ end
 function backup_session.open(link, hub, is_backup)
   local plan, err = link:ask { "backup", "plan", hub or false, is_backup }
   if not plan then return nil, err end
-  if not is_backup and not plan.stages_bodies then return nil, release.refusal "a node" end
+  local are_nodes_supported = plan.loaders or plan.has_database and plan.writes_several
+  if not is_backup and not are_nodes_supported then return nil, release.refusal "a node" end
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
   local ok, problem = remote:open()
   if not ok then return nil, problem end

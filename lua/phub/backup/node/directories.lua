@@ -141,10 +141,9 @@ end
 ---@return boolean?
 local function is_empty(hub) return (core.backup_status(hub) or {}).is_empty end
 
---- A coordinator that marks the nodes gives its name. Any other one checks the hub only with the first load.
 function steps.hold(session, members, coordinator)
   local ok, err = pause(session, members, RESTORE_PAUSE_MS)
-  if not ok or not coordinator then return ok, err end
+  if not ok then return nil, err end
   session.coordinator = coordinator
   if is_empty(session.hub) then return true end
   return nil, core.error("storage_in_use", "the hub has children")
@@ -165,11 +164,10 @@ end
 
 --- Calls that arrive after the marks wait for the restored children, and so do not count against an empty hub.
 function steps.load(session, identity, is_first)
-  local needs_empty_hub = is_first and not session.has_mark
-  local ok, err = core.restore_hub(session.hub, sessions.take_upload(session), identity, is_first, needs_empty_hub)
+  local ok, err = core.restore_hub(session.hub, sessions.take_upload(session), identity, is_first)
   if ok then ok, err = flush(session.hub, RESTORE_PAUSE_MS) end
-  if err and session.has_mark and not is_empty(session.hub) then return nil, core.error("incomplete", err.message) end
-  if not ok or not session.has_mark then return ok, err end
+  if err and not is_empty(session.hub) then return nil, core.error("incomplete", err.message) end
+  if not ok then return nil, err end
   session.has_mark = false
   local was_under_way = core.restore_end_load(session.hub, "succeeded")
   if not was_under_way then return nil, core.error("exit", "the hub has restarted") end
@@ -249,18 +247,6 @@ end
 ---@return true?, phub.error?
 function directories.stage(id, nodes, identity) return on_all(nodes, RESTORE_PAUSE_MS, id, "stage", identity) end
 
---- For a cluster with a node of 0.7.0, which cannot store a mark. Only the pause keeps the children from running.
----@param id string
----@param plan phub.backup.plan
----@param identity integer
----@return true?, phub.error?
-local function restore_without_marks(id, plan, identity)
-  local ok, err = on_all(plan.nodes, ANSWER_MS, id, "hold", plan.members)
-  if ok then ok, err = load_all(id, plan.nodes, identity) end
-  on_all(plan.nodes, ANSWER_MS, id, "resume")
-  return ok, err
-end
-
 --- Loads the entries that each member has been sent. No child runs before all members have stored them.
 ---@param id string
 ---@param plan phub.backup.plan
@@ -270,7 +256,6 @@ function directories.restore(id, plan, identity)
   local nodes = plan.nodes
   local ok, err = on_all(nodes, FOUNDING_MS + ANSWER_MS, id, "found")
   if not ok then return nil, err end
-  if not plan.loaders then return restore_without_marks(id, plan, identity) end
   ok, err = on_all(nodes, ANSWER_MS, id, "hold", plan.members, core.node_self())
   if ok then ok, err = mark_all(id, plan) end
   if ok then ok, err = load_all(id, nodes, identity) end

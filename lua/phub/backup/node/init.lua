@@ -57,7 +57,7 @@ end
 function questions.step(_, id, name, ...) return sessions.use(id, steps[name], ...) end
 
 --- Sends the next parts in pieces, as many as are likely to fit the wanted size. False: there are none.
----@param wanted? integer  bytes. A command of 0.7.0 gets one part
+---@param wanted? integer  bytes; by default one part
 function questions.read(say, id, wanted)
   return sessions.use(id, function(session)
     if not session.source then return nil, assert(session.failure) end

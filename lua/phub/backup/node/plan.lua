@@ -1,6 +1,7 @@
 -- Finds the nodes that take part in a backup or a restore.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local release = require "phub.internal.release"
 
 local SURVEY_MS = 2000
 local PIECE_BYTES = 1 << 20
@@ -11,10 +12,10 @@ local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty t
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
----@field stages_bodies? true  since 0.7.0
----@field writes_several? true  the step `write` takes several requests; after 0.7.0
----@field marks_restores? true  it has the steps `mark` and `confirm`; after 0.7.0
----@field restore_wait? string  see core.restore_wait; after 0.7.0
+---@field stages_bodies? true  nodes of 0.8.0 read it
+---@field writes_several? true  likewise
+---@field marks_restores? true  every node since 0.8.0 has it
+---@field restore_wait? string  see core.restore_wait
 ---@field time integer  the node's clock
 ---@field is_ready boolean
 ---@field is_current? boolean
@@ -32,13 +33,13 @@ local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty t
 ---@field has_database boolean
 ---@field is_empty boolean  known only with directories
 ---@field is_converted? boolean  likewise: some node's is
----@field stages_bodies? true  all nodes can store the bodies of segments ahead of a restore
----@field is_upgraded? true  the command of 0.7.0 refuses a restore without it
+---@field stages_bodies true  the command of 0.8.0 refuses a restore without it
+---@field is_upgraded true  likewise for earlier commands
 ---@field members integer  the sum of their ids
----@field loaders? integer[]  those ids, if all members can mark a restore
+---@field loaders? integer[]  those ids. With directories, only a plan with a node before 0.8.0 lacks them
 ---@field piece_bytes integer
----@field window_bytes? integer  the most that the command may transfer at once; after 0.7.0
----@field writes_several? true  as in the status of the node that has the database
+---@field window_bytes? integer  the most that the command may transfer at once
+---@field writes_several? true  with a database, only a plan with a node before 0.8.0 lacks it
 ---@field listeners string[]  the nodes of the hub, which take reports
 ---@field left_out string[]  a line for each node that does not take part, with the reason
 ---@field unflushed? table<string, true>  the nodes whose failing disks are needed
@@ -127,7 +128,6 @@ end
 ---@param status phub.backup.status
 local function add_node(plan, node, status)
   table.insert(plan.listeners, node)
-  plan.stages_bodies = plan.stages_bodies and status.stages_bodies
   plan.is_converted = plan.is_converted or status.is_converted
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
   plan.window_bytes = math.min(plan.window_bytes, status.max_message // 2)
@@ -144,13 +144,10 @@ end
 
 ---@param plan phub.backup.plan
 ---@param statuses table<string, phub.backup.status>
----@return integer[]?
+---@return integer[]
 local function list_loaders(plan, statuses)
   local ids = {}
-  for i, node in ipairs(plan.nodes) do
-    if not statuses[node].marks_restores then return nil end
-    ids[i] = statuses[node].id
-  end
+  for i, node in ipairs(plan.nodes) do ids[i] = statuses[node].id end
   return ids
 end
 
@@ -167,6 +164,7 @@ return function(wanted, is_backup)
   for node, hubs in pairs(answers) do statuses[node] = hubs[hub] end
   for node in pairs(silent) do table.insert(plan.left_out, node .. ": does not answer") end
   for node, status in pairs(statuses) do
+    if not is_backup and not status.marks_restores then return nil, release.refusal(node) end
     if is_backup and status.has_directory and is_outsider(node, statuses) then
       table.insert(plan.left_out, node .. ": is no member of the working cluster")
     else

@@ -18,7 +18,6 @@ local ADVICE = {
   unchanged = "nothing was restored. Start any node that has stopped, and restore again",
   marked = "the nodes serve all of the backup, or nothing. Start any node that has stopped, and follow the advice " ..
     "of `phub status`. If it has none, restore again: that is refused if this restore has finished",
-  unmarked = "some nodes may lack the restored data. Stop all nodes, empty their directories, and restore again",
   database = "the database has all of the backup, or nothing. Restore again: that is refused if it has all",
   directory = "no node starts from this directory until you restore again, or empty it",
 }
@@ -80,7 +79,7 @@ local function fill_directories(remote, source)
   local ok, err = send_batches(remote, source, identity)
   if not ok then return advise(ADVICE.unchanged, nil, err) end
   ok, err = remote:ask("restore", remote.id, remote.plan, identity)
-  return advise(remote.plan.loaders and ADVICE.marked or ADVICE.unmarked, ok, err)
+  return advise(ADVICE.marked, ok, err)
 end
 
 ---@param remote phub.backup.remote
@@ -107,7 +106,6 @@ local function write_batch(remote, source, entries, add)
   end)
   for _, request in ipairs(requests) do
     if ok then ok, err = add(source.bodies:fill_request(request)) end
-    if ok and not remote.plan.writes_several then ok, err = add(nil) end
   end
   if not ok then return nil, err end
   return true

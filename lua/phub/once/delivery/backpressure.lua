@@ -23,7 +23,7 @@ local WHOLE_OUTBOX = "" -- no queue has this name
 local FULL = "the outbox is full with %d casts of %d bytes%s: see with phub why what they wait for"
 local EVERY = { every = true }
 
---- The answer to an `execute` that has to be sent again. 0.7.0 knows only the field `failure`.
+--- The answer to an `execute` that has to be sent again.
 backpressure.PAUSED = { is_paused = true, failure = "the target's outbox is full" }
 
 --- True for the origin of a step's call, which has a key instead of a sender, but belongs to accepted work.

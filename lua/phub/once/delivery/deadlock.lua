@@ -12,7 +12,7 @@ local deadlock = {}
 ---@field hub string
 ---@field child string
 ---@field call string  the message id
----@field is_behind_casts? boolean  since 0.8.0
+---@field is_behind_casts? boolean
 
 local ASK_MS = 2000
 local CIRCULAR = "these children wait for each other's replies: %s; use a cast in one direction"
@@ -33,7 +33,7 @@ local function wait_of(self, item)
   return { hub = message.hub, child = child, call = message.id, is_behind_casts = queue and queue[queue.first] ~= item }
 end
 
----@class phub.once.probe_hints  since 0.8.0
+---@class phub.once.probe_hints
 ---@field toward? string[]  addresses. An open call to the first possible one is reported in place of the awaited call
 ---@field sender? string  an address, for `paused_for`
 
