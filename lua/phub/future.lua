@@ -8,6 +8,7 @@ local program = require "phub.internal.program"
 
 ---@class phub.future.object
 ---@field state? "resolved"|"rejected"
+---@overload fun(timeout?: number): any, any
 local Future = {}
 Future.__index = Future
 Future.__name = "phub.future"
@@ -178,6 +179,9 @@ function Future:await(timeout)
   end
   return outcome(self)
 end
+
+-- ProcessHub returns a function for `async_wait`, which ported programs call.
+Future.__call = Future.await
 
 --- Calls fn(value, err) once it is done, later, in a process of its own.
 ---@param fn fun(value: any, err: any)

@@ -1,6 +1,7 @@
 -- The keys of the hooks, as core/hub/base/event.h has them, and `ANY`, which stands for the data in a handler's arguments.
 require "phub.internal.lua_version"
 local program = require "phub.internal.program"
+local renamed = require "phub.internal.renamed_hooks"
 local spelling = require "phub.internal.spelling"
 
 ---@class phub.hook
@@ -34,6 +35,7 @@ hook.ANY = setmetatable({}, { __name = "phub.hook.ANY", __tostring = function() 
 
 -- A misspelt name is nil, and Lua's own error would not mention it.
 return setmetatable(hook, { __index = function(_, name)
-  local closest = type(name) == "string" and not name:find "_hook$" and spelling.closest(name, hook)
+  if type(name) ~= "string" or name:find "_hook$" then return end
+  local closest = renamed[name] or spelling.closest(name, hook)
   if closest then program.advise(program.place(), "phub.hook has no %s: did you mean %s?", name, closest) end
 end })

@@ -13,6 +13,15 @@ local function later(ms, fn)
 end
 
 describe("a future", function()
+  it("is awaited by a call, with an optional timeout", inside(function()
+    local f, failing = future.new(), future.new()
+    assert.equal("timeout", select(2, f(1)).code)
+    later(1, function() f:resolve "v" end)
+    assert.equal("v", f())
+    failing:reject "no"
+    assert.same({ nil, "no" }, { failing() })
+  end))
+
   it("gives its value to any number of waiters, then and later", inside(function()
     local f, me = future.new(), process.self()
     for i = 1, 3 do

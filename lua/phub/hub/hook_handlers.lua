@@ -3,6 +3,7 @@ local advice = require "phub.internal.advice"
 local core = require "phub.core"
 local schema = require "phub.internal.schema"
 local hook = require "phub.hook"
+local renamed = require "phub.internal.renamed_hooks"
 local spelling = require "phub.internal.spelling"
 
 local handlers = {}
@@ -103,12 +104,20 @@ end
 
 local warned = {}
 
+--- The name of the built-in hook that a custom key resembles, or that ProcessHub calls so.
+---@param key string
+---@return string?
+local function meant_by(key)
+  local stem = key:gsub("_hook$", "")
+  return renamed[stem] or names[stem] or names[spelling.closest(key, names)]
+end
+
 -- Programs have hooks of their own, so only a key that resembles one of phub's is worth a warning.
 local function warn_if_misspelt(key)
-  local meant = not is_builtin[key] and not warned[key] and spelling.closest(key, names)
+  local meant = not is_builtin[key] and not warned[key] and meant_by(key)
   if not meant then return end
   warned[key] = true
-  core.log("warn", ("phub never calls the hook %q; did you mean phub.hook.%s?"):format(key, names[meant]))
+  core.log("warn", ("phub never calls the hook %q; did you mean phub.hook.%s?"):format(key, meant))
 end
 
 --- Adds handlers to the list of a key.

@@ -1,0 +1,47 @@
+-- The names that later versions of ProcessHub have for hooks, as the manual lists them.
+local phub = require "phub"
+local testing = require "phub.testing"
+
+local function names_in(cell)
+  local names = {}
+  for name in cell:gmatch "`([%l_]+)`" do table.insert(names, name) end
+  return names
+end
+
+-- phub's names by those of ProcessHub.
+local function read_manual()
+  local file <close> = assert(io.open "doc/hubs/processhub.md")
+  local own_names = {}
+  for left, right in file:read "a":match "## Hooks.*":gmatch "\n| (`[^|]+) | (`[^|]+) |" do
+    for i, name in ipairs(names_in(left)) do own_names[name] = names_in(right)[i] end
+  end
+  return own_names
+end
+
+describe("a hook's name in ProcessHub", function()
+  local own_names = read_manual()
+  assert.equal("children_migrated", own_names.migration_completed)
+
+  local function warning_for(use, name)
+    local cluster <close> = testing.cluster { nodes = 1 }
+    cluster[1]:run(use, name)
+    return tostring(cluster:log())
+  end
+
+  local function register(key)
+    assert(phub.start_link { hub_id = "h", hooks = { [key] = { { id = "a", fn = print } } } })
+  end
+
+  local function look_up(name) assert(phub.hook[name] == nil) end
+
+  it("gets a warning with phub's name, as a key and as a constant", function()
+    for name, own_name in pairs(own_names) do
+      assert.matches("did you mean phub.hook." .. own_name .. "?", warning_for(register, name .. "_hook"), 1, true)
+      assert.matches("did you mean " .. own_name .. "?", warning_for(look_up, name), 1, true)
+    end
+  end)
+
+  it("gets a warning if only its key differs", function()
+    assert.matches("phub.hook.scoreboard_updated?", warning_for(register, "scoreboard_updated_hook"), 1, true)
+  end)
+end)
