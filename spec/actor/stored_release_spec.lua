@@ -53,6 +53,11 @@ local function check_calls_at_once(node)
   await_reply(node, "11", "inbox:rooms", "list")
 end
 
+local function check_loop_over_tables(node)
+  await_reply(node, true, "route:1", "get")
+  await_reply(node, "1 5 6 3 2 4", "inbox:stops", "list") -- the order of an uninterrupted run in 0.8.0
+end
+
 local function check(release, storage)
   local node = serve(release, storage)
   local function call(...)
@@ -66,6 +71,7 @@ local function check(release, storage)
   end
   if release >= "0.6.0" then check_casts_and_reads(node) end
   if release >= "0.7.0" then check_calls_at_once(node) end
+  if release >= "0.8.0" then check_loop_over_tables(node) end
   phub("status", "--at", node.name)
   assert.is_true(call "end_long_trial")
   assert.same(EXPECTED, call "report")
@@ -97,7 +103,7 @@ teardown(function()
   gateway.finish()
 end)
 
-for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0" } do
+for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0" } do
   local samples = SAMPLES:format(release)
 
   describe(("rows, keys, schedules and tasks of %s continue"):format(release), function()
@@ -114,7 +120,13 @@ for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0" } do
   end)
 end
 
-for release, before_orders in pairs { ["0.6.0"] = "2025-11-25T12:00:11Z", ["0.7.0"] = "2025-11-25T12:00:04.4Z" } do
+local BEFORE_ORDERS = {
+  ["0.6.0"] = "2025-11-25T12:00:11Z",
+  ["0.7.0"] = "2025-11-25T12:00:04.4Z",
+  ["0.8.0"] = "2025-11-25T12:00:06Z",
+}
+
+for release, before_orders in pairs(BEFORE_ORDERS) do
   describe("an archive of " .. release, function()
     local ARCHIVE = SAMPLES:format(release) .. "archive"
 

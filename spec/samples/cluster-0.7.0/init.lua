@@ -1,4 +1,4 @@
--- The program of the directories in this folder, which simulated nodes of release 0.7.0 have written with write.lua.
+-- The program of the directories in this folder, which simulated nodes of release 0.7.0 have written.
 -- Do not change these files.
 --
 -- caches/    Three nodes. Two have the copies of booth:main, and the third has its standing cache.

@@ -1,4 +1,4 @@
--- The program of the samples in this folder, which release 0.7.0 has written with write.lua: a directory, a dump of
+-- The program of the samples in this folder, which release 0.7.0 has written: a directory, a dump of
 -- PostgreSQL, a backup and an archive. Do not change these files.
 local actor = require "phub.actor"
 

@@ -1,13 +1,14 @@
 -- Has written the samples in this folder, with the modules of the release.
 --
---   lua5.4 spec/samples/cluster-0.7.0/write.lua FOLDER
+--   lua5.4 spec/samples/cluster-0.8.0/write.lua FOLDER
 local folders = require "spec.support.folders"
 local phub = require "phub"
+local simulated_command = require "spec.support.simulated_command"
 local tickets = require "spec.support.tickets"
 
-local sample = dofile "spec/samples/cluster-0.7.0/init.lua"
+local sample = dofile "spec/samples/cluster-0.8.0/init.lua"
 local target = assert(arg[1], "which folder?")
-assert(phub._VERSION == "phub 0.7.0")
+assert(phub._VERSION == "phub 0.8.0")
 
 local function run(format, ...) assert(os.execute(format:format(...))) end
 
@@ -54,6 +55,32 @@ local function write_horizons()
   keep("horizons", folder, 5)
 end
 
+local function make_backup()
+  local folder = folders.new()
+  local cluster <close> = start(folder, 1)
+  for name = 1, sample.BOOTHS do cluster[1]:run(tickets.sell, name, "k1") end
+  local path = folder .. "/backup.phub"
+  local code, text = simulated_command(cluster[1], { "backup", path })
+  assert(code == 0, text)
+  return path
+end
+
+local function write_marks()
+  local backup, folder = make_backup(), folders.new()
+  local cluster <close> = start(folder, 3)
+  cluster:settle()
+  cluster[3]:run(function()
+    local core = require "phub.core"
+    function core.restore_hub() return nil, core.error("no_memory", "out of memory") end
+  end)
+  local code, text = simulated_command(cluster[1], { "restore", backup })
+  assert(code == 1 and text:find "out of memory", text)
+  cluster:sleep(5000)
+  for _, node in ipairs(cluster) do node:kill() end
+  keep("marks", folder, 3)
+end
+
 write_caches()
 write_horizons()
+write_marks()
 folders.remove()

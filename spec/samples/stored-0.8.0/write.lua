@@ -1,6 +1,6 @@
 -- Has written the samples in this folder. The clock is set back, so that their timers are due.
 --
---   FAKETIME_DONT_FAKE_MONOTONIC=1 faketime '2025-11-25 12:00' lua5.4 spec/samples/stored-0.7.0/write.lua TREE FOLDER
+--   FAKETIME_DONT_FAKE_MONOTONIC=1 faketime '2025-11-25 12:00' lua5.4 spec/samples/stored-0.8.0/write.lua TREE FOLDER
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
@@ -28,7 +28,7 @@ local function await(pattern, ...)
 end
 
 local function fill(storage, after_step)
-  node = gateway.serve("spec/samples/stored-0.7.0/app.lua", { storage = storage, tree = tree }):await_ready()
+  node = gateway.serve("spec/samples/stored-0.8.0/app.lua", { storage = storage, tree = tree }):await_ready()
   phub("call", "club:chess", "open", "--key", "opening")
   phub("call", "locker:1", "fill", "--key", "filling")
   await("asked = 4", "call", "club:chess", "report")
@@ -43,6 +43,8 @@ local function fill(storage, after_step)
   end
   begin("call", "tour:1", "book")
   await("is suspended", "why", "tour:1")
+  begin("call", "route:1", "drive")
+  await("is suspended", "why", "route:1")
   after_step()
 end
 
