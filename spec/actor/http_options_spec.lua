@@ -44,6 +44,20 @@ describe("idle_timeout", function()
     assert.equal(46, #assert(http.request { url = url, proxy = false, idle_timeout = 200 }).body)
     assert(http.request { url = url, proxy = false, idle_timeout = 200, on_line = function() process.sleep(250) end })
   end)
+
+  it("spares a slow on_line if one read is decompressed into many chunks", function()
+    local gzip <close> = assert(io.popen "yes $(printf %01023d 0) | head -n 1500 | gzip")
+    local body = gzip:read "a"
+    local url = serve(function(client)
+      client:send("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Encoding: gzip\r\n\r\n" .. body)
+    end)
+    local count = 0
+    assert(http.request { url = url, proxy = false, idle_timeout = 200, on_line = function()
+      count = count + 1
+      if count % 60 == 0 then process.sleep(25) end
+    end })
+    assert.equal(1500, count)
+  end)
 end)
 
 describe("phub.http", function()

@@ -49,16 +49,18 @@ describe("over a path that drops large packets", function()
 
   local LARGE = ("x"):rep(100000)
 
+  local GATEWAY = [[
+    local Echo = phub.actor("echo", { public = { say = "text: string" } })
+    function Echo.say(_, text) return text end
+    assert(phub.actor.start {})
+    assert(require "phub.gateway".start { listen = "10.77.0.1:8080", secret = ... })]]
+
   -- A node with an actor and a gateway. Host 2 has no node, so nothing limits the segments there.
   local function serve()
     net = network.open(2)
     net:lose_large_packets(2, 1280)
     c = cluster.start(0, { hub = false })
-    c:add(net:host(1)):eval([[
-      local Echo = phub.actor("echo", { public = { say = "text: string" } })
-      function Echo.say(_, text) return text end
-      assert(phub.actor.start {})
-      assert(require "phub.gateway".start { listen = "10.77.0.1:8080", secret = ... })]], SECRET)
+    c:add(net:host(1)):eval(GATEWAY, SECRET)
   end
 
   local function output_on_host_2(file, args, env)
@@ -74,11 +76,29 @@ describe("over a path that drops large packets", function()
     assert.is_truthy(output:find(LARGE, 1, true))
   end)
 
-  it("a client exchanges large messages with a gateway", function()
-    serve()
+  local function expect_echo_over_http()
     local args = { "-sS", "--noproxy", "*", "-m", "10", "-H", "Authorization: Bearer " .. SECRET,
       "-d", ('{"text": "%s"}'):format(LARGE), "http://10.77.0.1:8080/echo/a/say" }
     assert.is_truthy(output_on_host_2("curl", args, { LD_PRELOAD = false }):find(LARGE, 1, true))
+  end
+
+  it("a client exchanges large messages with a gateway", function()
+    serve()
+    expect_echo_over_http()
+  end)
+
+  it("a client exchanges large messages with a gateway that has no node", function()
+    net = network.open(2)
+    net:lose_large_packets(2, 1280)
+    c = cluster.start(0)
+    local server = os_process.lua(([[
+      local phub = require "phub"
+      load(%q, "gateway", "t", setmetatable({ phub = phub }, { __index = _G }))(%q)
+      print "ready" io.flush()
+      phub.run()]]):format(GATEWAY, SECRET), { within = net:host(1).within })
+    server:expect "ready"
+    expect_echo_over_http()
+    server:kill()
   end)
 
   it("large messages are lost if both nodes allow large segments", function()

@@ -36,7 +36,8 @@ int ph_loop_new(const ph_env *env, ph_loop **out) PH_MUST_CHECK; /* PH_ENOMEM, P
  * descriptor. ph_loop_poll makes one turn and never waits, whatever `until` says. */
 int ph_loop_new_simulated(const ph_env *env, ph_transport *t, ph_loop **out) PH_MUST_CHECK;
 bool ph_loop_simulated(const ph_loop *l);
-/* Limits the TCP segments of later dials, node listeners and gateways, except on loopback. */
+/* Limits the TCP segments of later dials, node listeners and gateways, except on loopback.
+ * A new loop has the limit 1220. */
 void ph_loop_max_segment(ph_loop *l, int bytes);
 /* takes the mutex; a field may be NULL */
 void ph_loop_hooks_set(ph_loop *l, const ph_loop_hooks *h);
@@ -109,10 +110,12 @@ void ph_loop_signal_fallback(ph_loop *l, const ph_signal_fallback *fallback);
  * signal's handler calls `interrupt` there, which may only do what is safe in a signal handler. Now
  * and then that also happens when nobody waits. No signal is sent outside slices, to a thread that
  * waits in the system, or before the last interrupt is over. The process's handler of SIGURG is
- * replaced once, when the first standby starts, and called for signals that are not phub's.
+ * replaced whenever it is not phub's, and is then called for the signals that phub has not sent.
  *
  * Before the standby starts. */
 void ph_loop_preempt(ph_loop *l, void (*interrupt)(void *ctx), void *ctx);
+/* Code of the host has run, and may have blocked SIGURG: the next slice unblocks it. */
+void ph_loop_recheck_thread(ph_loop *l);
 void ph_loop_time_slice(ph_loop *l, uint64_t ms); /* default 5 */
 uint64_t ph_slice_length(const ph_loop *l);       /* that time, in ns */
 /* A slice on this thread. due: when somebody else wants the interpreter (ns; 0: now). Slices of one

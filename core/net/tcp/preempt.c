@@ -13,12 +13,13 @@
  * 3. SIGURG of somebody else: `here`, of the thread that the handler runs on, has asked for
  *    nothing. Then whoever handled SIGURG before gets it.
  * 4. Slices of two loops inside each other on one thread: the handler knows the inner one. What the
- *    outer one has asked for meanwhile is lost, and asked for again after AGAIN_MS. */
+ *    outer one has asked for meanwhile is lost, and asked for again after AGAIN_MS.
+ * 5. The host changes the signal's disposition or the thread's mask (preempt_signal.c). The
+ *    disposition is checked before each signal. The mask is checked when the host calls phub's
+ *    loop, and after a signal that was not answered. */
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -38,17 +39,8 @@ enum {
   CLOSER = 5        /* times as often */
 };
 
-/* A handler on a thread that has never been here must not make libc allocate the thread's
- * variables: in glibc those of the static block are there from its start. musl makes all of them at
- * once, and does not load a library that asks for the static block. */
-#ifdef __GLIBC__
-#define IN_THREAD _Thread_local __attribute__((tls_model("initial-exec")))
-#else
-#define IN_THREAD _Thread_local
-#endif
-
-static IN_THREAD ph__preempt *here; /* the slice that this thread is in */
-static IN_THREAD pid_t thread_id;
+static PH__IN_THREAD ph__preempt *here; /* the slice that this thread is in */
+static PH__IN_THREAD pid_t thread_id;
 
 #define LOAD(x)     atomic_load_explicit(&(x), memory_order_relaxed)
 #define STORE(x, v) atomic_store_explicit(&(x), v, memory_order_relaxed)
@@ -56,15 +48,7 @@ static IN_THREAD pid_t thread_id;
 
 /* ---- the handler ---- */
 
-static struct sigaction before;
 static char sample_mark; /* its address is the value of a sampling timer's signal */
-
-static void pass_on(int signum, siginfo_t *info, void *context) {
-  if (before.sa_flags & SA_SIGINFO)
-    before.sa_sigaction(signum, info, context);
-  else if (before.sa_handler != SIG_DFL && before.sa_handler != SIG_IGN)
-    before.sa_handler(signum);
-}
 
 static void on_signal(int signum, siginfo_t *info, void *context) {
   int saved = errno;
@@ -74,21 +58,22 @@ static void on_signal(int signum, siginfo_t *info, void *context) {
   bool is_sample = info && info->si_code == SI_TIMER && info->si_value.sival_ptr == &sample_mark;
   if (asked && asked == LOAD(p->slice)) p->interrupt(p->ctx);
   if (is_sample && p && p->sample) p->sample(p->sample_ctx, 1 + info->si_overrun);
-  if (!asked && !is_sample) pass_on(signum, info, context);
+  if (!asked && !is_sample) ph__sigurg_forward(signum, info, context);
   errno = saved;
 }
 
-static void install(void) {
-  struct sigaction sa = {.sa_sigaction = on_signal,
-                         .sa_flags = SA_SIGINFO | SA_RESTART | SA_ONSTACK};
-  sigemptyset(&sa.sa_mask);
-  sigaction(SIGURG, NULL, &before); /* before the handler may need it */
-  sigaction(SIGURG, &sa, NULL);
+/* The only thread of a forked process has a new id, and no standby watches it. */
+static void forked(void) {
+  thread_id = 0;
+  here = NULL;
+}
+
+static void watch_forks(void) {
+  pthread_atfork(NULL, NULL, forked);
 }
 
 void ph__preempt_install(ph_loop *l) {
-  static pthread_once_t once = PTHREAD_ONCE_INIT;
-  if (l->preempt.interrupt) pthread_once(&once, install);
+  if (l->preempt.interrupt) ph__sigurg_claim(on_signal);
 }
 
 /* ---- the interpreter's side ---- */
@@ -107,22 +92,32 @@ uint64_t ph_slice_length(const ph_loop *l) {
   return LOAD(l->preempt.length);
 }
 
-static void know_thread(ph__preempt *p) {
+static void know_thread(ph_loop *l) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  ph__preempt *p = &l->preempt;
   clockid_t clock;
+  pthread_once(&once, watch_forks);
   if (!thread_id) thread_id = gettid();
   if (pthread_getcpuclockid(pthread_self(), &clock) != 0) clock = CLOCK_MONOTONIC;
   STORE(p->clock, clock);
   STORE(p->thread, thread_id);
+  STORE(p->known, thread_id);
+  if (p->interrupt && !l->simulated) ph__sigurg_unblock();
+}
+
+void ph_loop_recheck_thread(ph_loop *l) {
+  STORE(l->preempt.known, 0);
 }
 
 void ph_slice_begin(ph_loop *l, uint64_t due) {
   ph__preempt *p = &l->preempt;
-  if (!thread_id || LOAD(p->thread) != thread_id) know_thread(p);
   STORE(p->due, due);
   STORE(p->stirred, false);
   p->outer = here;
   here = p;
   HANDLER();
+  /* A signal that was blocked arrives in there, and has to find `here`. */
+  if (!thread_id || LOAD(p->known) != thread_id) know_thread(l);
   STORE(p->slice, LOAD(p->slice) + 1);
 }
 
@@ -233,25 +228,41 @@ static bool too_long(ph_loop *l, ph__preempt *p, uint64_t now, uint64_t cpu) {
 /* SA_RESTART does not keep usleep and its like from ending early: so a thread that waits in the
  * system must not be signalled. Its CPU time says that it has run since the last tick, the kernel
  * whether it does now; where /proc cannot be read, the first must do. */
-static bool sleeps(const ph__preempt *p) {
+static bool sleeps(pid_t thread) {
   char text[128];
-  snprintf(text, sizeof text, "/proc/self/task/%d/stat", (int)LOAD(p->thread));
-  ph_stdio_hold();
-  int fd = open(text, O_RDONLY | O_CLOEXEC);
-  ph_stdio_release();
-  if (fd < 0) return false;
-  ssize_t n = read(fd, text, sizeof text - 1);
-  close(fd);
-  text[n > 0 ? n : 0] = '\0';
+  ph__thread_file(thread, "stat", text, sizeof text);
   const char *name_end = strrchr(text, ')'); /* id (name) state ... */
   return name_end && name_end[1] && name_end[2] != 'R';
 }
 
-static void ask(ph__preempt *p, uint64_t now, uint64_t cpu) {
+static void warn_once(ph_loop *l, const char *problem, const char *detail) {
+  if (l->preempt.has_warned) return;
+  l->preempt.has_warned = true;
+  ph_logf(l->env, PH_LOG_WARN, "processes cannot be preempted: %s: %s", problem, detail);
+}
+
+/* Only a thread itself can change its mask, which it does when its next slice begins. */
+static void check_mask(ph_loop *l, pid_t thread) {
+  uint64_t unanswered = atomic_load(&l->preempt.asked);
+  if (!unanswered) return;
+  ph_loop_recheck_thread(l);
+  bool has_waited_long = unanswered == l->preempt.seen; /* for AGAIN_MS */
+  if (has_waited_long && ph__sigurg_is_blocked(thread))
+    warn_once(l, "SIGURG is blocked", "the program has changed the signal mask of Lua's thread");
+}
+
+static void ask(ph_loop *l, uint64_t now, uint64_t cpu) {
+  ph__preempt *p = &l->preempt;
+  pid_t thread = LOAD(p->thread);
+  if (sleeps(thread)) return;
+  check_mask(l, thread);
+  ph__sigurg_claim(on_signal);
   p->asked_at = now;
   p->looked_cpu = p->asked_cpu = cpu;
   atomic_store(&p->asked, p->seen);
-  syscall(SYS_tgkill, getpid(), LOAD(p->thread), SIGURG); /* musl has no function for it */
+  long rc = syscall(SYS_tgkill, getpid(), thread, SIGURG); /* musl has no function for it */
+  bool has_failed = rc < 0 && errno != ESRCH;              /* race 2 */
+  if (has_failed) warn_once(l, "SIGURG cannot be sent", strerror(errno));
 }
 
 /* The age of a slice counts from the first tick that sees it, so a slice may last up to one tick
@@ -275,6 +286,6 @@ uint64_t ph__preempt_tick(ph_loop *l, uint64_t now) {
   }
   bool ran = cpu - p->last_cpu >= PROGRESS_US * 1000;
   p->last_cpu = cpu;
-  if (!under_way(p, cpu) && ran && too_long(l, p, now, cpu) && !sleeps(p)) ask(p, now, cpu);
+  if (!under_way(p, cpu) && ran && too_long(l, p, now, cpu)) ask(l, now, cpu);
   return next_tick(p, now);
 }

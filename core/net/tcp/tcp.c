@@ -536,6 +536,7 @@ int ph__tcp_new(ph_loop *l, ph__tcp **out) {
   t->loop = l;
   t->env = l->env;
   t->spare = -1;
+  t->max_segment = PH__DEFAULT_SEGMENT;
   ph_list_init(&t->conns);
   ph_list_init(&t->jobs);
   ph_timers_init(&t->timers, l->env);

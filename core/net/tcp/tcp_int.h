@@ -9,6 +9,7 @@
 
 #include <netdb.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <uv.h>
 
@@ -39,6 +40,7 @@ struct ph__preempt {
   _Atomic clockid_t clock; /* its CPU time */
   ph__preempt *outer;      /* the slice of another loop that this one is inside */
 
+  _Atomic pid_t known;    /* `thread`, or 0 if the next slice has to check its signal mask */
   _Atomic uint64_t asked; /* the slice that a signal is on its way to, or 0 */
   atomic_bool unread; /* the standby has seen a readable socket since the interpreter's last poll */
 
@@ -47,6 +49,7 @@ struct ph__preempt {
   uint64_t last_cpu;              /* CPU time of the thread at the last look, */
   uint64_t looked_cpu, asked_cpu; /* ... and when the slice was last looked into, or asked */
   uint64_t asked_at;              /* the time when it last asked any slice */
+  bool has_warned;                /* the log has said that preemption does not work */
 };
 
 typedef struct ph__blocked {
@@ -160,11 +163,31 @@ void ph__loop_leave(ph_loop *l);
 
 /* ---- preempt.c ---- */
 
-void ph__preempt_install(ph_loop *l); /* the handler of SIGURG, once a process */
+void ph__preempt_install(ph_loop *l); /* the handler of SIGURG, unless it is there */
 void ph__preempt_forget(ph_loop *l);  /* the loop is about to be freed, on this thread */
 bool ph__preempt_waits(ph_loop *l, uint64_t now);
 /* the standby's look: ns until it wants to look again; PH_NEVER: there is no preemption */
 uint64_t ph__preempt_tick(ph_loop *l, uint64_t now);
+
+/* ---- preempt_signal.c ---- */
+
+/* A handler on a thread that has never been here must not make libc allocate the thread's
+ * variables: in glibc those of the static block are there from its start. musl makes all of them at
+ * once, and does not load a library that asks for the static block. */
+#ifdef __GLIBC__
+#define PH__IN_THREAD _Thread_local __attribute__((tls_model("initial-exec")))
+#else
+#define PH__IN_THREAD _Thread_local
+#endif
+
+/* Makes this the handler of SIGURG, unless it is already. Any thread. */
+void ph__sigurg_claim(void (*handler)(int signum, siginfo_t *info, void *context));
+/* Calls the handler that was displaced. */
+void ph__sigurg_forward(int signum, siginfo_t *info, void *context);
+void ph__sigurg_unblock(void);            /* on the calling thread */
+bool ph__sigurg_is_blocked(pid_t thread); /* false if /proc cannot be read */
+/* The beginning of a file in the thread's directory of /proc, or "" if it cannot be read. */
+void ph__thread_file(pid_t thread, const char *name, char *text, size_t size);
 
 /* ---- blocked.c ---- */
 
@@ -274,6 +297,8 @@ void ph__resend_read(ph_conn *c);  /* something has come */
 void ph__resend_look(ph_conn *c);  /* the timer of a watched connection has fired */
 
 /* ---- segment_size.c ---- */
+
+enum { PH__DEFAULT_SEGMENT = 1220 }; /* bytes, as the default of a node's max_segment */
 
 /* For a socket that listens at the address, or is about to connect to it. */
 void ph__limit_segments(const ph__tcp *t, int fd, const struct sockaddr *address);

@@ -216,6 +216,68 @@ static void signals_of_others_go_to_their_handler(void **state) {
   end();
 }
 
+static void mask_sigurg(int how) {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGURG);
+  assert_int_equal(pthread_sigmask(how, &set, NULL), 0);
+}
+
+static void expect_interrupt(void) {
+  ph_slice_begin(loop, 0);
+  assert_true(burn_until(atomic_load(&interrupts) + 1));
+  ph_slice_end(loop);
+}
+
+static void a_blocked_signal_is_unblocked(void **state) {
+  (void)state;
+  mask_sigurg(SIG_BLOCK);
+  begin();
+  expect_interrupt();
+  mask_sigurg(SIG_BLOCK);
+  ph_loop_recheck_thread(loop);
+  expect_interrupt();
+  end();
+}
+
+static void a_handler_that_was_reset_is_installed_again(void **state) {
+  (void)state;
+  begin();
+  expect_interrupt();
+  signal(SIGURG, SIG_IGN);
+  expect_interrupt();
+  raise(SIGURG);
+  assert_int_equal(atomic_load(&hosts), 0);
+  signal(SIGURG, on_host_signal);
+  expect_interrupt();
+  assert_int_equal(atomic_load(&hosts), 0);
+  raise(SIGURG);
+  assert_int_equal(atomic_load(&hosts), 1);
+  end();
+}
+
+static struct sigaction chained;
+static atomic_int chains;
+
+static void on_chained_signal(int signum, siginfo_t *info, void *context) {
+  atomic_fetch_add(&chains, 1);
+  chained.sa_sigaction(signum, info, context);
+}
+
+static void a_later_handler_may_call_the_one_before(void **state) {
+  (void)state;
+  struct sigaction sa = {.sa_sigaction = on_chained_signal, .sa_flags = SA_SIGINFO};
+  begin();
+  sigemptyset(&sa.sa_mask);
+  assert_int_equal(sigaction(SIGURG, &sa, &chained), 0);
+  expect_interrupt();
+  raise(SIGURG);
+  assert_int_equal(atomic_load(&chains), 1);
+  assert_int_equal(atomic_load(&hosts), 1);
+  end();
+  signal(SIGURG, on_host_signal);
+}
+
 static void *run_slice(void *ok) {
   runner = pthread_self();
   ph_slice_begin(loop, 0);
@@ -312,6 +374,9 @@ int main(void) {
       cmocka_unit_test(one_interrupt_at_a_time),
       cmocka_unit_test(a_thread_that_sleeps_is_hardly_ever_woken),
       cmocka_unit_test(signals_of_others_go_to_their_handler),
+      cmocka_unit_test(a_blocked_signal_is_unblocked),
+      cmocka_unit_test(a_handler_that_was_reset_is_installed_again),
+      cmocka_unit_test(a_later_handler_may_call_the_one_before),
       cmocka_unit_test(slices_may_change_threads),
       cmocka_unit_test(a_slice_of_another_loop_inside),
       cmocka_unit_test(without_a_standby_nothing_comes),

@@ -101,15 +101,16 @@ local function escape(url)
 end
 
 -- Returns a function that tells whether the transfer has stalled. Each call counts at most one interval, because a
--- blocked node or a slow on_line is not the server's silence.
+-- blocked node or a slow on_line is not the server's silence. Data for the program is progress too, because one read
+-- from the network may be decompressed into many chunks.
 local function watch_traffic(handle, interval)
   local traffic = 0
   local idle_ms = 0
   local checked_at = core.now()
-  return function()
+  return function(has_delivered)
     local now, latest = core.now(), core.curl_traffic(handle)
     idle_ms = idle_ms + math.min(now - checked_at, interval)
-    if latest ~= traffic then idle_ms = 0 end
+    if has_delivered or latest ~= traffic then idle_ms = 0 end
     traffic = latest
     checked_at = now
     return idle_ms >= interval * IDLE_CHECKS
@@ -139,7 +140,9 @@ local function await_result(waiter, handle, outgoing)
     end
     local result = core.curl_result(handle)
     if result then return result end
-    if has_stalled and has_stalled() then return { code = "timeout", message = "no data within idle_timeout" } end
+    if has_stalled and has_stalled(chunk ~= nil) then
+      return { code = "timeout", message = "no data within idle_timeout" }
+    end
   until core.now() >= outgoing.deadline
   return { code = "timeout", message = "no complete response in time" }
 end

@@ -164,11 +164,20 @@ uint64_t lph_away(lph_ctx *ctx) {
   return ph_rt_away(ctx->rt, ctx->owed_count ? lph_due(ctx, LPH_OWED_MS) : PH_NEVER);
 }
 
+/* The cluster machine never sees the requests that were still in the runtime's outbox. */
+static void fail_connects(lph_ctx *ctx) {
+  while (ctx->nconnects) {
+    ph_waiter *w = ph_waiter_find(ctx->sys, ctx->connects[--ctx->nconnects].ref);
+    if (w) ph_wake(w, PH_ECLOSED, NULL);
+  }
+}
+
 void lph_drive_turn(lph_ctx *ctx) {
   if (ctx->main_proc.foreign) ++*lph_slice_of(&ctx->main_proc);
   if (ctx->end_node) {
     ctx->end_node = false;
     ph_rt_node_end(ctx->rt);
+    fail_connects(ctx);
     for (ph_list *l; (l = ph_list_pop(&ctx->enders));)
       ph_wake(PH_CONTAINER(l, ph_waiter, blocked), 0, NULL);
   }
@@ -386,6 +395,7 @@ static int core_run(lua_State *L) {
   if (failed) return failed;
   int rc = lph_signals(ctx);
   if (rc < 0) return lph_error(L, rc, "signals cannot be handled: %s", ph_err_text(rc));
+  ph_loop_recheck_thread(ctx->loop);
   lph_drive(ctx, L, run_is_over, NULL);
   ph_rt_rest(ctx->rt);
   ctx->halted = false;

@@ -408,14 +408,43 @@ static int parked(lua_State *L, int status, lua_KContext k) {
   return 2;
 }
 
+enum { FIRST_SWEEP = 16 }; /* the length of a list of parked waits */
+
+/* A process that is killed leaves its ref behind. Drops the refs of waits that have ended from the
+ * list at index 1, if that has doubled since the last sweep. Returns its length. */
+static lua_Integer sweep(lua_State *L, const lph_ctx *ctx, lua_Integer length) {
+  lua_getfield(L, 1, "sweep_at");
+  bool is_due = length >= lua_tointeger(L, -1);
+  lua_pop(L, 1);
+  if (!is_due) return length;
+  lua_Integer kept = 0;
+  for (lua_Integer i = 1; i <= length; i++) {
+    ph_ref ref;
+    lua_rawgeti(L, 1, i);
+    if (lph_to_ref(L, -1, &ref) && ph_waiter_find(ctx->sys, ref))
+      lua_rawseti(L, 1, ++kept);
+    else
+      lua_pop(L, 1);
+  }
+  for (lua_Integer i = length; i > kept; i--) {
+    lua_pushnil(L);
+    lua_rawseti(L, 1, i);
+  }
+  lua_pushinteger(L, 2 * kept);
+  lua_setfield(L, 1, "sweep_at");
+  return kept;
+}
+
 /* park(list, timeout): appends a ref to list and waits for wake(ref); true, or false on timeout,
- * and the ref */
+ * and the ref. It may remove the refs of waits that have ended. */
 static int core_park(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   luaL_checktype(L, 1, LUA_TTABLE);
   uint64_t ms = lph_check_ms(L, 2, UINT64_MAX);
   lph_task *t = lph_wait_begin(L, ctx);
-  lua_pushinteger(L, (lua_Integer)lua_rawlen(L, 1) + 1);
+  lua_Integer length = (lua_Integer)lua_rawlen(L, 1);
+  if (length >= FIRST_SWEEP) length = sweep(L, ctx, length);
+  lua_pushinteger(L, length + 1);
   lua_pushboolean(L, 0);
   lua_rawset(L, 1); /* room for the ref: setting it later cannot fail */
   int rc = ph_wait(lph_waiter(t), lph_due(ctx, ms));
@@ -425,7 +454,7 @@ static int core_park(lua_State *L) {
   }
   t->user = (void *)(uintptr_t)t->w.obj.ref; /* lph_put_off changes the waiter */
   lph_push_pid(L, t->w.obj.ref);
-  lua_rawseti(L, 1, (lua_Integer)lua_rawlen(L, 1));
+  lua_rawseti(L, 1, length + 1);
   return lph_wait(L, t, parked);
 }
 
