@@ -54,10 +54,27 @@ static void mark_signal(ph_msg **at) {
   if (at && *at && (*at)->cls == PH_C_EXIT) (*at)->ref = FIRST_SIGNAL;
 }
 
+static bool speaks_for_child(const ph_child *c) {
+  return c->stage != PH_INSTANCE_NONE && c->stage != PH_INSTANCE_DISMISSED;
+}
+
+static void put_last_first(ph_proc *p) {
+  ph_msg *previous = NULL;
+  for (ph_msg *m = p->mailbox.head; m->next; m = m->next) previous = m;
+  p->taken++;
+  ph_unrecv(p, ph_recv_at(p, previous));
+}
+
+/* An instance that does not own the state reads the signal next. Any other message could make it
+ * acknowledge a change that is lost with it. */
 int ph__instance_signal(ph_child *c, ph_bytes *reason) {
+  ph_proc *p = c->proc;
+  size_t unread = p->mailbox.count;
+  bool is_urgent = !speaks_for_child(c);
   ph_msg **at = begin_signal(c);
-  int err = ph_signal(c->hub->sys, c->hub->pid, c->proc->pid, reason, true);
+  int err = ph_signal(c->hub->sys, c->hub->pid, p->pid, reason, true);
   mark_signal(at);
+  if (is_urgent && p->mailbox.count > unread) put_last_first(p);
   return err;
 }
 
@@ -88,8 +105,7 @@ static bool has_unread_signal(const ph_child *c) {
 
 /* True if the instance ends of its own accord, and is not to be restarted for this reason. */
 static bool is_own_end(const ph_child *c, const ph_bytes *reason) {
-  bool speaks_for_child = c->stage != PH_INSTANCE_NONE && c->stage != PH_INSTANCE_DISMISSED;
-  if (!speaks_for_child || ph__restarts(c->spec, reason)) return false;
+  if (!speaks_for_child(c) || ph__restarts(c->spec, reason)) return false;
   if (c->stage != PH_INSTANCE_SIGNALLED || PH_BROKEN(OBEYS)) return true;
   return !c->proc->killed && has_unread_signal(c);
 }
