@@ -187,12 +187,17 @@ static ph_msg *take_out(ph_proc *p, ph_msg *prev) {
 }
 
 /* Who has called a pid waits for that process as long as it may go on. */
+static bool is_returned_unread(const ph_proc *p, const ph_msg *m) {
+  if (m->cls == PH_C_STOP) return m->by_id;
+  return m->cls == PH_C_CALL && (m->by_id || p->held);
+}
+
 static ph_msg *take_by_id(ph_proc *p, ph_msg **from, bool bounces) {
   ph_msg *prev = *from, *m;
   while ((m = prev ? prev->next : p->mailbox.head)) {
     *from = prev;
     if (m->by_id && (m->cls == PH_C_INFO || m->cls == PH_C_CAST)) return take_out(p, prev);
-    if (m->cls == PH_C_CALL && bounces && (m->by_id || p->held)) {
+    if (bounces && is_returned_unread(p, m)) {
       if (m->needs)
         ph_refuse(p->sys, m->ref, PH_EAGAIN, ph_reason_get(p->sys, PH_REASON_NOPROC));
       else

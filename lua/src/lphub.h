@@ -86,7 +86,7 @@ bool lph_hub_is(lua_State *L, int idx); /* a hub's object, ended or not */
 int lph_hub_call(lua_State *L);
 int lph_hub_cast(lua_State *L);
 int lph_hub_send(lua_State *L);
-/* gen_server.stop, with a reason as the message: once the child runs, lph_server_stop ends it. */
+/* gen_server.stop, with a reason as the message. It is routed and repeated like a call. */
 int lph_hub_stop(lua_State *L);
 
 /* ---- Values (value.c, pid.c) ------------------------------------------------------------------

@@ -63,10 +63,21 @@ static ph_member *keeper_of(const ph_row *r) {
   return NULL;
 }
 
+static bool has_caller(const ph_pending *p) {
+  const ph_list *lists[] = {&p->routes, &p->late, &p->after_stop};
+  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    PH_EACH(ph_route, r, lists[i], list)
+      if (!ph__mail_of(r)) return true;
+  return false;
+}
+
 /* Is it settled what becomes of those that wait for this id? While a child moves, what it has not
  * read may come back here, and goes first. Callers wait as long as the child is about to run.
  * Messages for one that no node can start wait at its arbiter. A node that stands still is not
- * waited for: it gets the messages for its child, behind those that it has already. */
+ * waited for: it gets the messages for its child, behind those that it has already.
+ *
+ * A call goes straight to the instance, and could overtake a cast that another node forwards. So
+ * casts are passed on only when no call behind them will be sent. */
 static bool settle(ph_hub *h, ph_pending *p) {
   bool follows_stop = !ph_list_empty(&p->after_stop);
   if (follows_stop && !ph__pending_has_routable(p)) return false; /* they are admitted first */
@@ -76,16 +87,17 @@ static bool settle(ph_hub *h, ph_pending *p) {
   ph_member *to = keeper ? keeper : home ? home : arbiter;
   if (p->starts || (!row && ph__is_needed(p, true))) return false; /* it is started for them */
   if (row && (ph__reader(h, row) || may_give_back(row))) return false;
-  if (to && to != &h->self) {
+  bool begins = row && (home || !arbiter); /* without an arbiter there is no quorum yet */
+  bool runs_soon = begins && !ph__is_silent(keeper) && !has_failed(row);
+  bool can_pass = to && to != &h->self;
+  bool must_wait = can_pass ? has_caller(p) && ph__leave_left(h) > 0 : !ph__pending_is_empty(p);
+  if (runs_soon && must_wait) return false;
+  if (can_pass) {
     pass_all(h, p, &p->mail, to);
     pass_all(h, p, &p->routes, to);
     pass_all(h, p, &p->late, to);
     pass_all(h, p, &p->after_stop, to);
   }
-  bool nobody = ph__pending_is_empty(p);
-  bool begins = row && (home || !arbiter); /* without an arbiter there is no quorum yet */
-  bool soon = begins && !ph__is_silent(keeper) && !has_failed(row);
-  if (soon && !nobody) return false;
   ph__pending_end(h, p);
   return true;
 }

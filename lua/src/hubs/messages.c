@@ -484,23 +484,62 @@ int lph_hub_call(lua_State *L) {
 
 /* ---- stop ------------------------------------------------------------------------------------ */
 
+/* dead: see ph_hub_route */
+static int stop_route(lua_State *L, lph_ctx *ctx, ph_pid dead);
+
+static int stop_again(lua_State *L, int status, lua_KContext k) {
+  (void)status, (void)k;
+  return stop_route(L, lph_get(L), 0);
+}
+
+/* A stop that no instance has read goes to the next one. */
+static int stop_over(lua_State *L, int status, lua_KContext k) {
+  (void)status;
+  lph_task *t = (lph_task *)k;
+  ph_attempt attempt = {0};
+  if (ph_hub_call_repeats(&attempt, lph_waiter(t), lph_wait_result(t, NULL, NULL)))
+    return stop_route(L, t->ctx, attempt.dead);
+  return lph_stop_result(L, t, A_MSG);
+}
+
+static int stop_pid(lua_State *L, lph_ctx *ctx, ph_pid pid) {
+  lph_task *t = lph_wait_begin(L, ctx);
+  ph_msg *m = lph_stop_request(L, t, pid, A_MSG);
+  if (!m) return 2;
+  int err = ph_hub_call(&(ph_attempt){0}, lph_self(ctx), pid, m, lph_waiter(t), PH_NEVER);
+  if (!err) return lph_wait(L, t, stop_over);
+  ph_msg_free(lph_sys(ctx), m);
+  if (err == PH_EBUSY) return wait_xon(L, t, pid, PH_NEVER, stop_again);
+  lph_wait_drop(t);
+  return lph_error(L, err, NULL);
+}
+
 static int stop_routed(lua_State *L, int status, lua_KContext k) {
   (void)status, (void)k;
   const waiting *w = lua_touserdata(L, A_ROUTE);
-  if (w->err) return route_error(L, lph_hub_to(L, lph_get(L), A_HUB), w->err);
-  return lph_server_stop(L, w->pid);
+  lph_ctx *ctx = lph_get(L);
+  if (w->err) return route_error(L, lph_hub_to(L, ctx, A_HUB), w->err);
+  return stop_pid(L, ctx, w->pid);
+}
+
+static int stop_route(lua_State *L, lph_ctx *ctx, ph_pid dead) {
+  size_t n;
+  ph_pid pid;
+  lph_hub *hub = lph_hub_to(L, ctx, A_HUB);
+  if (!hub) return lph_no_hub(L);
+  const char *id = lua_tolstring(L, A_ID, &n);
+  int err = dead ? PH_EAGAIN : ph_hub_where(hub->h, id, n, &pid);
+  if (err == PH_EAGAIN) return route_wait(L, ctx, hub, dead, PH_NEVER, stop_routed);
+  return err ? route_error(L, hub, err) : stop_pid(L, ctx, pid);
 }
 
 int lph_hub_stop(lua_State *L) {
-  size_t n;
-  ph_pid pid;
   lph_ctx *ctx = lph_get(L);
-  lph_hub *hub = lph_hub_arg(L, ctx, A_HUB);
-  const char *id = lph_id_arg(L, A_ID, &n);
+  const lph_hub *hub = lph_hub_arg(L, ctx, A_HUB);
+  (void)lph_id_arg(L, A_ID, &(size_t){0});
   if (!hub) return lph_no_hub(L);
-  int err = ph_hub_where(hub->h, id, n, &pid);
-  if (err == PH_EAGAIN) return route_wait(L, ctx, hub, 0, PH_NEVER, stop_routed);
-  return err ? route_error(L, hub, err) : lph_server_stop(L, pid);
+  lua_settop(L, A_TRIES);
+  return stop_route(L, ctx, 0);
 }
 
 /* ---- Is there such a child? ------------------------------------------------------------------ */
@@ -556,7 +595,8 @@ static int hub_coverage(lua_State *L) {
 }
 
 bool lph_calls_by_id(lua_KFunction k) {
-  return k == call_routed || k == call_over || k == call_again || k == stop_routed;
+  bool stops = k == stop_routed || k == stop_over || k == stop_again;
+  return stops || k == call_routed || k == call_over || k == call_again;
 }
 
 /* ---- cast and send --------------------------------------------------------------------------- */

@@ -145,8 +145,10 @@ int lph_server_init(lph_proc *lp, lua_State *L, ph_bytes **reason);
 void lph_server_release(lph_proc *lp);
 
 /* stop.c: C functions of Lua that end a gen_server and wait for its end */
-int lph_stop(lua_State *L, lph_ctx *ctx);      /* stack: dest, reason */
-int lph_server_stop(lua_State *L, ph_pid pid); /* stack: hub, child id, reason */
+int lph_stop(lua_State *L, lph_ctx *ctx); /* stack: dest, reason */
+/* The request for t to stop `pid` with the reason at idx. NULL: nil and an error are pushed. */
+ph_msg *lph_stop_request(lua_State *L, lph_task *t, ph_pid pid, int idx);
+int lph_stop_result(lua_State *L, lph_task *t, int idx); /* the wait of t for it is over */
 
 /* timer.c: timers of gen_servers. Those that take L may raise for lack of memory. */
 /* A TIMER message was taken out of the mailbox. false: that timer was cancelled, or set again. */

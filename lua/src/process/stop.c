@@ -8,12 +8,10 @@ static bool same(const ph_bytes *a, const ph_bytes *b) {
 }
 
 /* The end that was asked for is success, another one an error. */
-static int stopped(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  lph_task *t = (lph_task *)k;
+int lph_stop_result(lua_State *L, lph_task *t, int idx) {
   int err;
   if (t->err == PH_EEXIT) {
-    ph_bytes *asked = lph_pack_reason(t->ctx, L, 2, NULL, 0, &err);
+    ph_bytes *asked = lph_pack_reason(t->ctx, L, idx, NULL, 0, &err);
     bool as_asked = same(asked, t->reason);
     ph_bytes_unref(t->ctx->env, asked);
     if (as_asked) {
@@ -24,25 +22,41 @@ static int stopped(lua_State *L, int status, lua_KContext k) {
   return lph_wait_reply(L, t);
 }
 
-int lph_stop(lua_State *L, lph_ctx *ctx) {
-  lph_dest to;
-  int rc;
-  char path[LPH_PATH];
-  lph_check_dest(ctx, L, 1, &to);
-  if (to.err) return lph_error(L, to.err, NULL);
-  memcpy(path, "reason", sizeof "reason");
-  lph_task *t = lph_wait_begin(L, ctx);
-  ph_pid pid = to.name && !to.remote ? ph_whereis(ctx->sys, to.name, to.len) : to.pid;
+ph_msg *lph_stop_request(lua_State *L, lph_task *t, ph_pid pid, int idx) {
+  lph_ctx *ctx = t->ctx;
+  char path[LPH_PATH] = "reason";
+  int err;
   if (pid == lph_self(ctx) && t == ctx->cur)
-    return lph_raise(L, PH_ECANNOTWAIT, "a process cannot wait for its own end");
-  ph_bytes *reason = lph_pack_reason(ctx, L, 2, path, sizeof path, &rc);
-  if (!reason) return lph_error(L, rc, "%s", path);
+    lph_raise(L, PH_ECANNOTWAIT, "a process cannot wait for its own end");
+  ph_bytes *reason = lph_pack_reason(ctx, L, idx, path, sizeof path, &err);
+  if (!reason) {
+    lph_error(L, err, "%s", path);
+    return NULL;
+  }
   ph_msg *m = ph_msg_bytes(ctx->sys, PH_C_STOP, NULL, 0);
   if (!m) {
     ph_bytes_unref(ctx->env, reason);
-    return lph_error(L, PH_ENOMEM, NULL);
+    lph_error(L, PH_ENOMEM, NULL);
+    return NULL;
   }
   m->reason = reason;
+  return m;
+}
+
+static int stopped(lua_State *L, int status, lua_KContext k) {
+  (void)status;
+  return lph_stop_result(L, (lph_task *)k, 2);
+}
+
+int lph_stop(lua_State *L, lph_ctx *ctx) {
+  lph_dest to;
+  int rc;
+  lph_check_dest(ctx, L, 1, &to);
+  if (to.err) return lph_error(L, to.err, NULL);
+  lph_task *t = lph_wait_begin(L, ctx);
+  ph_pid pid = to.name && !to.remote ? ph_whereis(ctx->sys, to.name, to.len) : to.pid;
+  ph_msg *m = lph_stop_request(L, t, pid, 2);
+  if (!m) return 2;
   if (to.name)
     rc = ph_call_named(ctx->sys, lph_self(ctx), to.name, to.len, to.node, m, &t->w, PH_NEVER);
   else
@@ -50,12 +64,4 @@ int lph_stop(lua_State *L, lph_ctx *ctx) {
   if (rc == 0) return lph_wait(L, t, stopped);
   ph_msg_free(ctx->sys, m);
   return lph_error(L, rc, NULL);
-}
-
-int lph_server_stop(lua_State *L, ph_pid pid) {
-  lua_settop(L, 3);
-  lua_remove(L, 1);
-  lph_push_pid(L, pid);
-  lua_replace(L, 1);
-  return lph_stop(L, lph_get(L));
 }
