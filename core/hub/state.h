@@ -14,6 +14,9 @@ void ph_hub_cannot_migrate(ph_proc *p, ph_bytes *reason, bool is_newer);
  * instance counts as running already. */
 void ph_hub_state_refused(const ph_proc *p, const ph_msg *alter);
 
+/* True if the process of this start is to take over a moved or saved state. */
+bool ph_hub_start_awaits_state(ph_hub *h, uint64_t token);
+
 bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len);
 
 /* When a timer wakes the child that sleeps on this node, in ms of the wall clock. 0: none does. */

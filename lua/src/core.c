@@ -95,6 +95,7 @@ void lph_context_end(lph_ctx *ctx) {
   ph_bytes_unref(ctx->env, ctx->main_ended);
   ph_bytes_unref(ctx->env, ctx->run_reason);
   ph_bytes_unref(ctx->env, ctx->taken);
+  ph_index_deinit(&ctx->insiders);
   lph_results_free(ctx);
   lph_slots_free(ctx);
   ph_buf_deinit(&ctx->packed);
@@ -173,6 +174,7 @@ static void context_start(lph_ctx *ctx, lua_State *L) {
   ctx->node = ph_rt_node(ctx->rt);
   ctx->sys = ph_rt_sys(ctx->rt);
   ctx->env = ph_rt_env(ctx->rt);
+  ph_index_init(&ctx->insiders, ctx->env);
   ctx->cur = &ctx->main_task;
   ph_rt_outside(ctx->rt, outside, ctx);
   lph_preempt_start(ctx);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "hub/state.h"
 
 /* ---- The record */
 
@@ -205,6 +206,11 @@ bool ph__is_installing(const ph_move *m) {
   const ph_proc *p = m->child->proc;
   bool is_server = p && p->handover == PH_HANDS_CALLS;
   return is_server && m->step == PH_AWAITS_ALTER;
+}
+
+bool ph_hub_start_awaits_state(ph_hub *h, uint64_t token) {
+  const ph_child *c = ph_child_starting(h, token);
+  return c && c->blank;
 }
 
 static void say(ph_hub *h, ph_member *to, const ph_moving *x) {

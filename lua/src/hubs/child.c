@@ -2,8 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hub/state.h"
 #include "hubs/once.h"
 #include "hubs/starter.h"
+#include "process/gate.h"
 #include "process/once.h"
 #include "values/advice.h"
 
@@ -15,6 +17,7 @@ typedef struct starting {
   ph_ref ref;  /* lph_child_asker */
   ph_ref wait; /* for a child, when lph_children_waiting last looked; 0: none */
   lph_task *task;
+  lph_gate gate;
   ph_pid begun; /* its child, when it was abandoned after the child's init; 0: none */
   bool unwanted;
   int lacks; /* PH_ENOMODULE, PH_ENOFUNCTION: the start function is not here; 0: it is */
@@ -79,6 +82,8 @@ static int prepare(lua_State *L) {
   if (st->lacks) return n;
   int nargs = push_args(st->ctx, L, s);
   lph_check_start_function(L, nargs);
+  if (st->hub && ph_hub_start_awaits_state(st->hub->h, st->token))
+    lph_gate_begin(&st->gate, st->ctx);
   return n + nargs;
 }
 
@@ -97,6 +102,7 @@ static int prepare_check(lua_State *L) {
 static ph_hub *over(starting *st) {
   lph_ctx *ctx = st->ctx;
   const lph_hub *hub = st->hub;
+  lph_gate_end(&st->gate);
   ph_list_remove(&st->list);
   ph_free(lph_env(ctx), st);
   return hub && !lph_closing(ctx) ? hub->h : NULL; /* closing: it is about to be freed */

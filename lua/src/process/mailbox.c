@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "preempt/pieces.h"
+#include "process/gate.h"
 #include "process/outbox.h"
 #include "values/advice.h"
 
@@ -91,6 +92,7 @@ static int try_send(lph_ctx *ctx, lua_State *L, const lph_dest *to, ph_class cls
   memcpy(path, "message", sizeof "message");
   ph_msg *m = lph_msg(ctx, L, 2, cls, to->remote, path, sizeof path, &rc);
   if (!m) return lph_error(L, rc, "%s", path);
+  m->from = lph_gate_sender(ctx->cur);
   rc = send_to(ctx, to, m);
   if (rc == 0) {
     if (++ctx->sent % LOOK_EACH == 0) give_way(ctx, L, to);
@@ -498,6 +500,7 @@ static int send_after(lua_State *L) {
   if (to.err) return lph_error(L, to.err, NULL);
   ph_msg *m = lph_msg(ctx, L, 3, PH_C_INFO, to.remote, path, sizeof path, &rc);
   if (!m) return lph_error(L, rc, "%s", path);
+  m->from = lph_gate_sender(ctx->cur);
   uint64_t due = lph_due(ctx, ms);
   if (to.name)
     rc = ph_send_after_named(ctx->sys, due, to.name, to.len, to.node, m, &ref);

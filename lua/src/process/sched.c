@@ -1,6 +1,7 @@
 /* Plain processes, and work in the name of other processes. */
 #include <string.h>
 
+#include "process/gate.h"
 #include "process/handover.h"
 #include "process/lsched.h"
 
@@ -157,6 +158,7 @@ lph_proc *lph_spawn(lph_ctx *ctx, lua_State *L, int nargs) {
   lua_xmove(L, t->L, nargs + 1);
   t->nargs = nargs + 3;
   ph_ready(lp->p);
+  (void)!lph_gate_add(ctx, lp->p); /* without memory it counts as an outsider */
   return lp;
 }
 
@@ -221,6 +223,7 @@ int lph_made_new(lph_ctx *ctx, ph_proc *p, bool link) {
     *m = (lph_made){t->made, p->pid, link};
     t->made = m;
   }
+  if (lph_gate_add(ctx, p)) return PH_ENOMEM;
   return link ? ph_link_procs(p, lph_self(ctx)) : 0;
 }
 

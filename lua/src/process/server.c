@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "hub/state.h"
+#include "process/gate.h"
 #include "process/handover.h"
 #include "process/migrate.h"
 #include "process/once.h"
@@ -571,6 +572,7 @@ static int serve(lua_State *L, lph_task *t) {
   lph_ctx *ctx = t->ctx;
   unsigned count = 0;
   for (ph_msg *m; !lp->exit_reason && !lp->p->killed && (m = ph_unread(lp->p, NULL));) {
+    if (lp->is_gated && !lph_gate_admit(lp)) break;
     if (lp->p->saves && awaits_commit(L, lp, m))
       return lph_await_commit(L, ctx, PH_NEVER, serve_committed);
     t->request = ph_recv(lp->p);
@@ -852,7 +854,7 @@ static ph_run server_run(ph_sys *s, ph_proc *p) {
     if (!lph_is_runnable(lp, t)) return PH_RUN_WAIT;
     return lph_another_computes(lp) ? PH_RUN_AGAIN : resume(lp);
   }
-  if (!ph_unread(p, NULL)) return PH_RUN_WAIT;
+  if (!ph_unread(p, NULL) || (lp->is_gated && !lph_gate_admit(lp))) return PH_RUN_WAIT;
   if (lph_another_computes(lp)) return PH_RUN_AGAIN;
   /* without memory for a coroutine the messages wait */
   return begin(lp, serve_body) ? resume(lp) : PH_RUN_AGAIN;

@@ -1,0 +1,151 @@
+-- A new instance handles nothing from outside before it has the child's state, however long its start function runs.
+local phub = require "phub"
+local testing = require "phub.testing"
+
+-- `server.seen` lists the messages that an instance has handled without the state.
+local function setup(kind)
+  local gen_server = phub.gen_server
+  local server = { seen = {} }
+  function server.start()
+    local pid = assert(gen_server.start_link(server, nil, { name = "server" }))
+    if server.after_start then server.after_start(pid) end
+    return pid
+  end
+  function server.init()
+    if server.in_init then server.in_init() end
+    return { messages = {} }
+  end
+  function server.handle_info(state, message)
+    local name = type(message) == "table" and message[1] or message
+    table.insert(state.is_real and state.messages or server.seen, name)
+    if name == server.ready_after then gen_server.reply(server.waiter, true) end
+  end
+  server.handle_cast = server.handle_info
+  function server.handle_call(state, request, from)
+    if request == "await" then
+      server.waiter = from
+      return gen_server.noreply
+    end
+    if request == "use" then state.is_real = true end
+    if request == "call" then server.handle_info(state, request) end
+    return state.messages
+  end
+  package.loaded.server = server
+  local swap = phub.strategy.migration[kind == "hot_swap" and kind or "cold_swap"]
+  assert(phub.start_link { hub_id = "h", migration_strategy = swap { handover = kind ~= "durable" } })
+end
+
+--- Moves the child to the second node, on which `prepare` has run.
+---@return string[] early  what the new instance has handled without the state
+---@return string[] later  what it has handled with the state
+---@return string log
+local function move(kind, prepare)
+  local cluster <close> = testing.cluster { nodes = 2, delays = { network = 1 }, setup = function() setup(kind) end }
+  cluster[1]:run(function()
+    local spec = { id = "c", start = { "server", "start" }, durable = kind == "durable" }
+    assert(phub.call("h", spec, "use"))
+    assert(phub.migrate_child("h", "c", phub.node.self()))
+  end)
+  cluster[2]:run(prepare)
+  assert(cluster[1]:run(function(name) return phub.migrate_child("h", "c", name, { timeout = 20000 }) end,
+    cluster[2].name))
+  cluster:sleep(100)
+  local early = cluster[2]:run(function() return package.loaded.server.seen end)
+  return early, cluster[2]:run(function() return phub.call("h", "c", "list") end), cluster:log()
+end
+
+for _, kind in ipairs { "hot_swap", "cold_swap", "durable" } do
+  describe("a new instance with " .. kind, function()
+    it("keeps timers, publications and outside messages until it has the state, in their order", function()
+      local early, later = move(kind, function()
+        local server, process = package.loaded.server, phub.process
+        local outsider = process.spawn(function()
+          process.receive()
+          process.sleep(10)
+          phub.topic.publish("news", 1)
+          process.send("server", "send")
+          phub.gen_server.cast("server", "cast")
+          phub.gen_server.call("server", "call", 20000)
+        end)
+        function server.in_init()
+          phub.gen_server.timer("first", 0)
+          phub.topic.subscribe "news"
+          process.send(outsider, "go")
+        end
+        function server.after_start() process.sleep(6000) end
+      end)
+      assert.same({}, early)
+      assert.same({ "timer", "topic", "send", "cast", "call" }, later)
+    end)
+
+    it("reads what its start function, its init and their helpers send", function()
+      local early, later, log = move(kind, function()
+        local server, process = package.loaded.server, phub.process
+        server.ready_after = "helper of a helper"
+        function server.in_init()
+          local self = process.self()
+          phub.gen_server.timer("first", 0)
+          process.send(self, "init")
+          process.send_after(10, self, "init, later")
+          process.spawn(function()
+            process.sleep(30)
+            process.spawn(process.send, self, "helper of a helper")
+          end)
+        end
+        function server.after_start(pid)
+          phub.gen_server.cast(pid, "start")
+          process.spawn(function()
+            process.sleep(20)
+            phub.gen_server.call(pid, "call")
+          end)
+          assert(phub.gen_server.call(pid, "await"))
+        end
+      end)
+      assert.same({ "init", "start", "init, later", "call", "helper of a helper" }, early)
+      assert.same({ "timer" }, later)
+      assert.not_matches("before it has the child's state", log)
+    end)
+  end)
+end
+
+describe("a start function that waits for the reply of a new instance", function()
+  it("gets it also if that takes an outside message, and the timers still wait", function()
+    local early, later, log = move("hot_swap", function()
+      local server, process = package.loaded.server, phub.process
+      local service = process.spawn(function() process.send(process.receive(), "settings") end)
+      server.ready_after = "settings"
+      function server.in_init()
+        phub.gen_server.timer("first", 0)
+        process.send(service, process.self())
+      end
+      function server.after_start(pid) assert(phub.gen_server.call(pid, "await")) end
+    end)
+    assert.same({ "settings" }, early)
+    assert.same({ "timer" }, later)
+    assert.matches("before it has the child's state", log)
+  end)
+
+  it("gets it within a short timeout if that takes a timer", function()
+    local early = move("durable", function()
+      local server = package.loaded.server
+      server.ready_after = "timer"
+      function server.in_init() phub.gen_server.timer("connect", 0) end
+      function server.after_start(pid) assert(phub.gen_server.call(pid, "await", 100)) end
+    end)
+    assert.same({ "timer" }, early)
+  end)
+end)
+
+it("another server of the start function reads its messages once the function has returned", function()
+  local early = move("cold_swap", function()
+    local server = package.loaded.server
+    local sidecar = {}
+    function sidecar.init() return { phub.gen_server.timer("first", 0) } end
+    function sidecar.handle_info() table.insert(server.seen, "sidecar") end
+    function server.after_start()
+      assert(phub.gen_server.start_link(sidecar))
+      phub.process.sleep(10)
+    end
+  end)
+  assert.same({ "sidecar" }, early)
+end)
