@@ -610,6 +610,16 @@ static void restart(ph_hub *h, ph_child *c, ph_bytes *reason, bool rolls_back) {
   }
 }
 
+void ph__child_adopt_spec(ph_child *c) {
+  PH_ASSERT(!c->proc);
+  if (ph__is_over(c) || c->spec == c->row->live->spec) return;
+  ph_spec *old = c->spec;
+  c->spec = ph_spec_ref(c->row->live->spec);
+  ph_spec_unref(&c->hub->specs, old);
+  const ph_saver *s = ph__saver_of(c);
+  if (s && !s->respecs) ph__saved_respec(c);
+}
+
 /* Its process has ended as it was to. */
 static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
   if (c->then == PH_THEN_NONE) {
@@ -617,6 +627,7 @@ static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
   } else if (c->then == PH_THEN_HERE) {
     ph__mail_ends(h, c, p, NULL);
     ph__child_then(c, PH_THEN_OPEN);
+    if (!c->dozes) ph__child_adopt_spec(c);
     c->slept = ph_id_serial(p->pid);
     c->dozes = false;
     if (c->extra && c->extra->needs_other_code)

@@ -103,6 +103,9 @@ void ph__child_becomes(ph_child *c, ph_child_state state) {
   if (h->env->log_level >= PH_LOG_DEBUG && states[state].logged)
     ph_logf(h->env, PH_LOG_DEBUG, "hub %s: child %.*s %s", h->id, (int)r->id_len, r->id,
             states[state].logged);
+  bool begins_or_ends_stop = state == PH_CH_STOPPING || from == PH_CH_STOPPING;
+  if (begins_or_ends_stop && state != PH_CH_COMMITTING && c->extra && !c->reads)
+    ph_timer_stop(&h->sys->timers, &c->extra->timer);
   h->children.waiting -= ph__has_failed(c);
   h->children.asleep -= from == PH_CH_ASLEEP;
   c->state = (uint8_t)state;

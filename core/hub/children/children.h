@@ -164,6 +164,8 @@ int ph__child_merges(ph_child *c, const ph_nodeent *from, uint64_t number, const
 struct ph_move *ph__child_arrives(ph_hub *h, ph_row *r, ph_nodeent *from);
 void ph__child_ends(ph_hub *h, ph_child *c); /* PARKED: its process is stopped, it stays */
 void ph__child_again(ph_child *c);           /* it is to start here: it is queued, or sleeps */
+/* Gives a child without a process the latest spec of its start. */
+void ph__child_adopt_spec(ph_child *c);
 /* Tells hooks that it is about to start, once. True: they have yet to run. */
 bool ph__child_announce(ph_child *c);
 /* Limits a start to the child's shutdown time, because this node leaves or a replica waits. */

@@ -90,6 +90,8 @@ static void begin(ph_hub *h, ph_move *m) {
   /* An instance that waits for a lost STATE would take the COMMIT behind it for a stateless move.
    */
   if (ph__is_commit_immediate(m)) m->how.hot = false;
+  /* The child may have begun to save since the last try. */
+  if (!ph__may_overlap(m->child)) m->how.hot = false;
   if (m->how.hot && !ph__is_merge(m)) {
     speak(m, PH_AWAITS_READY);
     return;
@@ -119,7 +121,6 @@ static bool with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how 
     return true;
   }
   m->how = *how;
-  if (!ph__may_overlap(c)) m->how.hot = false;
   begin(h, m);
   return true;
 }
@@ -174,15 +175,6 @@ static void call_off(ph_move *m, const char *why) {
   if (m->tries < UINT8_MAX) m->tries++;
 }
 
-static void adopt_spec(ph_hub *h, ph_move *m) {
-  ph_child *c = m->child;
-  ph_spec *old = c->spec;
-  c->spec = ph_spec_ref(c->row->live->spec);
-  ph_spec_unref(&h->specs, old);
-  ph__saved_respec(c);
-  m->peer = NULL; /* nothing is to be retried */
-}
-
 static void fails(ph_hub *h, ph_move *m, ph_move_problem p, const char *why) {
   ph_child *c = m->child;
   switch (ph__failure_outcome(h, m, p)) {
@@ -212,7 +204,10 @@ static void fails(ph_hub *h, ph_move *m, ph_move_problem p, const char *why) {
   case BEGINS_AGAIN:
     call_off(m, why);
     ph__child_then(c, PH_THEN_OPEN);
-    if (is_in_place(m)) adopt_spec(h, m);
+    if (is_in_place(m)) {
+      ph__child_adopt_spec(c);
+      m->peer = NULL; /* nothing is to be retried */
+    }
     ph__move_turns_local(m, PH_AWAITS_START);
     c->blank = m->state != NULL;
     ph__child_again(c);

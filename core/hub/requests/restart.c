@@ -5,13 +5,15 @@
  * until the next instance runs. */
 #include "hub/internal.h"
 
-/* A child that backs off may have a move without a peer, which holds the state for its next start.
+/* A running child may have a failed move, which the restart ends.
+ * A child that backs off may have a move without a peer, which holds the state for its next start.
  */
 static bool is_settled(const ph_child *c) {
   const ph_move *m = ph__move_of(c);
+  if (ph__is_ending(c) || ph__is_over(c)) return false;
+  if (c->state == PH_CH_RUNNING) return !m || m->step == PH_AWAITS_RETRY;
   bool waits = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP;
-  return (c->state == PH_CH_RUNNING ? !m : waits && !(m && m->peer)) && !ph__is_ending(c) &&
-         ph_number_eq(ph__child_num(c), c->row->live->num);
+  return waits && !(m && m->peer);
 }
 
 /* A start function that hangs must not keep the child from getting a corrected spec. */
@@ -45,7 +47,6 @@ int ph__restart_check(ph_hub *h, const ph_row *r) {
 }
 
 void ph__restart_here(ph_hub *h, ph_child *c) {
-  bool runs = c->state == PH_CH_RUNNING;
   ph_fact *pass = ph__pass_find(c->row, &h->self);
   if (pass) ph__own_pass_over(h, pass); /* earlier failures count no more */
   if (c->extra) {
@@ -53,16 +54,17 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
     ph_timer_stop(&h->sys->timers, &c->extra->timer);
   }
   c->wanted = true;
-  if (runs) { /* with the shutdown time of the old spec */
+  if (c->state == PH_CH_RUNNING) { /* the instance keeps its spec until it has exited */
     ph__child_stop(h, c);
     ph__child_then(c, PH_THEN_HERE);
+    return;
   }
-  ph_spec *old = c->spec;
-  c->spec = ph_spec_ref(c->row->live->spec);
+  ph_spec *old = ph_spec_ref(c->spec); /* a start function may still use it */
+  ph__child_adopt_spec(c);
   if (c->state == PH_CH_STARTING) {
     if (ph__move_of(c)) ph__state_release(ph__move_of(c)); /* a restart gives a fresh state */
     ph__child_stop(h, c); /* it is placed again, or backs off; c may be freed */
-  } else if (!runs) {
+  } else {
     ph__child_again(c);
   }
   ph_spec_unref(&h->specs, old);
