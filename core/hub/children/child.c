@@ -27,14 +27,14 @@ static bool by_token(const void *item, const void *key) {
   return ((const ph_child *)item)->token == *(const uint64_t *)key;
 }
 
-static void timer(ph_timer *t);
+static void timer_fires(ph_timer *t);
 
 ph_extra *ph__child_extra(ph_child *c) {
   if (c->extra) return c->extra;
   ph_extra *t = ph_zalloc(c->hub->env, sizeof *t);
   if (!t) return NULL;
   t->child = c;
-  ph_timer_init(&t->timer, timer);
+  ph_timer_init(&t->timer, timer_fires);
   ph_ranges_init(&t->merged, c->hub->env);
   return c->extra = t;
 }
@@ -42,7 +42,7 @@ ph_extra *ph__child_extra(ph_child *c) {
 static void extra_free(ph_child *c) {
   ph_hub *h = c->hub;
   if (!c->extra) return;
-  ph_timer_stop(&h->sys->timers, &c->extra->timer);
+  ph__child_stop_timer(c);
   ph__sleep_disarm(c);
   ph_bytes_unref(h->env, c->extra->reason);
   ph_bytes_unref(h->env, c->extra->step);
@@ -51,12 +51,6 @@ static void extra_free(ph_child *c) {
   ph__role_end(c);
   ph__saver_free(c->extra->saver);
   ph_free(h->env, c->extra);
-}
-
-/* PH_ENOMEM: it will not fire */
-static int timer_start(ph_child *c, uint64_t ms) {
-  ph_extra *t = ph__child_extra(c);
-  return t ? ph_timer_start(&c->hub->sys->timers, &t->timer, ph_due(c->hub->env, ms)) : PH_ENOMEM;
 }
 
 /* The peer of a move must not keep the child's end from being committed. An old node holds its
@@ -76,11 +70,10 @@ static void settle_move(ph_hub *h, ph_child *c, ph_move *m) {
 
 static void commit_first(ph_hub *h, ph_child *c) {
   if (c->state == PH_CH_COMMITTING) return;
-  ph_timer_stop(&h->sys->timers, &c->extra->timer);
   if (c->extra->move) settle_move(h, c, c->extra->move);
-  if (ph__is_ending(c)) (void)!timer_start(c, GIVE_WAY_MS); /* without memory, it does not wait */
-  c->report = false;
   ph__child_becomes(c, PH_CH_COMMITTING);
+  /* Without memory for the timer, the child does not wait. */
+  if (ph__is_ending(c)) (void)!ph__child_set_timer(c, PH_USE_GIVING_WAY, GIVE_WAY_MS);
 }
 
 static void gone(ph_child *c) {
@@ -118,7 +111,6 @@ bool ph__child_announce(ph_child *c) {
 
 void ph__child_again(ph_child *c) {
   ph__kick(c->hub);
-  if (c->extra) c->extra->defers = false;
   if (ph__child_sleeps(c)) return;
   if (c->wanted && c->row->live) (void)ph__child_announce(c);
   ph__child_becomes(c, PH_CH_QUEUED);
@@ -151,46 +143,51 @@ static void abandon_late_start(ph_hub *h, ph_child *c) {
     ph__child_stop(h, c);
 }
 
-static void timer(ph_timer *t) {
+/* The report or its answer may have been lost. */
+static void repeat_report(ph_hub *h, ph_child *c) {
+  if (ph__requester_gone(h, ph__child_num(c)) && !PH_BROKEN(BACKOFF)) {
+    /* Nobody can say whether the requester has had its answer, so the child stays. */
+    ph__note(h, "a first start has failed, and its requester has gone", c->row);
+    ph__child_failed(h, c);
+    return;
+  }
+  report(c);
+  (void)!ph__child_set_timer(c, PH_USE_VERDICT, VERDICT_MS);
+}
+
+/* Arming the timer again cannot fail here, because the timer has just left the heap. */
+static void timer_fires(ph_timer *t) {
   ph_child *c = PH_CONTAINER(t, ph_extra, timer)->child;
   ph_hub *h = c->hub;
-  if ((c->reads || c->state == PH_CH_STOPPING) && ph__once_waits_for_step(h, c)) return;
-  if (c->reads) {
-    ph__child_looks(c);
-    return;
-  }
-  switch ((ph_child_state)c->state) {
-  case PH_CH_BACKOFF:
-    ph__child_again(c);
-    return;
-  case PH_CH_COMMITTING:
-    ph__row_dirty(h, c->row);
-    return;
-  case PH_CH_STARTING:
+  ph_timer_use use = ph__timer_use(c);
+  c->extra->timer_use = PH_USE_NONE;
+  switch (use) {
+  case PH_USE_START_LIMIT:
     abandon_late_start(h, c);
     return;
-  case PH_CH_STOPPING: /* its shutdown time is over */
-    if (!c->proc || !kill_process(h, c)) return;
-    break;
-  case PH_CH_FAILED:
-    if (ph__requester_gone(h, ph__child_num(c)) && !PH_BROKEN(BACKOFF)) {
-      /* Nobody can say whether it was answered: it stays. */
-      ph__note(h, "a first start has failed, and its requester has gone", c->row);
-      ph__child_failed(h, c);
-      return;
-    }
-    report(c); /* the report or its answer may have been lost */
-    break;
-  case PH_CH_RUNNING:
-  case PH_CH_HOLDING:
-  case PH_CH_PARKED:
-    if (c->proc) ph__child_urge(c); /* else the timer is left from its shutdown */
+  case PH_USE_STAY:
+    ph__child_urge(c);
     return;
-  default:
+  case PH_USE_READING:
+    if (!ph__once_waits_for_step(h, c)) ph__child_looks(c);
     return;
+  case PH_USE_SHUTDOWN:
+    if (ph__once_waits_for_step(h, c)) return;
+    if (kill_process(h, c)) (void)!ph__child_set_timer(c, PH_USE_SHUTDOWN, VERDICT_MS);
+    return;
+  case PH_USE_BACKOFF:
+  case PH_USE_DEFERRAL:
+    ph__child_again(c);
+    return;
+  case PH_USE_VERDICT:
+    repeat_report(h, c);
+    return;
+  case PH_USE_GIVING_WAY:
+    ph__row_dirty(h, c->row);
+    return;
+  case PH_USE_NONE:
+    PH_ASSERTF(false, "child %.*s: a timer without a use", (int)c->row->id_len, c->row->id);
   }
-  /* The timer has just fired, so there is room for it. */
-  (void)!ph_timer_start(&h->sys->timers, t, ph_due(h->env, VERDICT_MS));
 }
 
 /* of the start that the row shows; NULL: no memory */
@@ -214,28 +211,25 @@ static ph_child *child_new(ph_hub *h, ph_row *r, ph_fact_state state) {
   return c;
 }
 
-static void back_off(ph_child *c, uint64_t ms, bool defers) {
+static void back_off(ph_child *c, ph_timer_use use, uint64_t ms) {
   ph_extra *t = ph__child_extra(c);
-  if (t) t->defers = defers;
   if (t && t->saver) t->saver->waits = false;
   ph__child_becomes(c, PH_CH_BACKOFF);
-  if (timer_start(c, ms)) ph__child_again(c); /* no memory to wait with */
+  if (ph__child_set_timer(c, use, ms)) ph__child_again(c); /* no memory to wait with */
 }
 
 void ph__child_waits(ph_child *c) {
   ph_extra *t = ph__child_extra(c);
-  back_off(c, t ? ph_backoff(BACKOFF_MS, t->backoffs++, BACKOFF_MAX_MS) : BACKOFF_MAX_MS, false);
+  back_off(c, PH_USE_BACKOFF,
+           t ? ph_backoff(BACKOFF_MS, t->backoffs++, BACKOFF_MAX_MS) : BACKOFF_MAX_MS);
 }
 
 void ph__child_defers(ph_child *c) {
-  back_off(c, BACKOFF_MS, true);
+  back_off(c, PH_USE_DEFERRAL, BACKOFF_MS);
 }
 
 void ph__child_end_deferral(ph_child *c) {
-  if (c->state != PH_CH_BACKOFF || !c->extra || !c->extra->defers) return;
-  if (ph__copy_full(c->hub, c->row)) return;
-  ph_timer_stop(&c->hub->sys->timers, &c->extra->timer);
-  ph__child_again(c);
+  if (ph__timer_use(c) == PH_USE_DEFERRAL && !ph__copy_full(c->hub, c->row)) ph__child_again(c);
 }
 
 void ph__child_hurry(ph_hub *h, ph_child *c) {
@@ -245,8 +239,8 @@ void ph__child_hurry(ph_hub *h, ph_child *c) {
     uint64_t most = h->self.leaving ? ph__leave_left(h) / 4 : m->how.start_wait;
     if (ms > most) ms = most;
   }
-  if (ms == PH_SHUTDOWN_INFINITY || (c->extra && ph_timer_armed(&c->extra->timer))) return;
-  if (timer_start(c, ms)) ph__oom(h);
+  if (ms == PH_SHUTDOWN_INFINITY || ph__timer_use(c) == PH_USE_START_LIMIT) return;
+  if (ph__child_set_timer(c, PH_USE_START_LIMIT, ms)) ph__oom(h);
 }
 
 /* A child that this node has passed over before waits first, and no shorter than it did then. */
@@ -380,8 +374,8 @@ void ph__child_failed(ph_hub *h, ph_child *c) {
 
 void ph__children_mend(ph_hub *h) {
   PH_EACH(ph_child, c, &h->children.all, list) {
-    bool waits = c->extra && ph_timer_armed(&c->extra->timer);
-    if (c->state == PH_CH_FAILED && !waits && timer_start(c, VERDICT_MS)) ph__oom(h);
+    bool lacks_timer = c->state == PH_CH_FAILED && ph__timer_use(c) == PH_USE_NONE;
+    if (lacks_timer && ph__child_set_timer(c, PH_USE_VERDICT, VERDICT_MS)) ph__oom(h);
   }
 }
 
@@ -426,7 +420,7 @@ static void failed(ph_hub *h, ph_child *c, ph_bytes *reason) {
     return;
   }
   ph__child_becomes(c, PH_CH_FAILED);
-  if (timer_start(c, VERDICT_MS)) ph__oom(h);
+  if (ph__child_set_timer(c, PH_USE_VERDICT, VERDICT_MS)) ph__oom(h);
   report(c);
 }
 
@@ -530,7 +524,6 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
   c->proc = p;
   ph_adopt(p, &supervisor, c);
   ph__instance_started(c);
-  if (c->extra) ph_timer_stop(&h->sys->timers, &c->extra->timer);
   p->saves = c->spec->durable;
   p->exactly_once = c->spec->exactly_once;
   h->sys->some_save |= p->saves;
@@ -670,6 +663,7 @@ static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
   ph_hub *h = c->hub;
   bool has_ended = ph__instance_exited(c, reason) && h->life.stage != PH_ENDS;
   if (c->reads) ph__child_read(c, false);
+  ph__child_stop_timer(c);
   c->stuck = false;
   bool rolls_back = ph__once_exited(c);
   c->served = p->served;
@@ -760,8 +754,9 @@ static bool has_lapsed(const ph_hub *h) {
   return ph__partitioned(&h->self) && ph__uses_leases(h);
 }
 
-void ph__child_timer(ph_child *c, uint64_t ms) {
-  if (timer_start(c, ms) && c->reads) ph__child_read(c, false);
+void ph__child_allow_time(ph_child *c, uint64_t ms) {
+  int err = ph__child_set_timer(c, c->reads ? PH_USE_READING : PH_USE_SHUTDOWN, ms);
+  if (err && c->reads) ph__child_read(c, false);
 }
 
 static int ask_to_end(ph_hub *h, ph_child *c) {
@@ -781,7 +776,7 @@ void ph__child_signal(ph_hub *h, ph_child *c) {
   if (h->self.leaving && left < ms) ms = left; /* the rest of a leave needs some time, too */
   int err = brutal ? kill_process(h, c) : ph__once_delays_signal(c) ? 0 : ask_to_end(h, c);
   if (err) ms = VERDICT_MS; /* no memory for a signal: it is killed soon */
-  if ((!brutal || err) && ms != PH_SHUTDOWN_INFINITY && timer_start(c, ms))
+  if ((!brutal || err) && ms != PH_SHUTDOWN_INFINITY && ph__child_set_timer(c, PH_USE_SHUTDOWN, ms))
     (void)!kill_process(h, c);
 }
 
@@ -819,7 +814,7 @@ void ph__child_stop(ph_hub *h, ph_child *c) {
   }
   switch ((ph_child_state)c->state) {
   case PH_CH_STOPPING: /* it may have been given time */
-    if (c->proc && has_lapsed(h) && kill_process(h, c)) (void)!timer_start(c, VERDICT_MS);
+    if (c->proc && has_lapsed(h) && kill_process(h, c)) ph__child_allow_time(c, VERDICT_MS);
     return;
   case PH_CH_STARTING:
     abandon_start(h, c);

@@ -54,7 +54,13 @@ void ph__child_then(ph_child *c, ph_child_then then) {
 
 /* ---- Transitions */
 
-#define TO(name) (1u << PH_CH_##name)
+#define TO(name)   (1u << PH_CH_##name)
+#define THEN(name) (1u << PH_THEN_##name)
+#define USE(name)  (1u << PH_USE_##name)
+
+enum { OPEN_OR_THERE = THEN(OPEN) | THEN(THERE) };
+
+typedef enum process_rule { NO_PROCESS, HAS_PROCESS, MAY_HAVE_PROCESS } process_rule;
 
 /* A new child is QUEUED. A child without a process may be freed, or become COMMITTING, in any
  * state. */
@@ -62,25 +68,102 @@ static const struct {
   const char *name;
   const char *logged; /* at level debug, when a child enters the state; NULL: nothing */
   unsigned next;
+  process_rule process;
+  unsigned then;       /* the permitted values of ph_child.then */
+  unsigned timer_uses; /* beside PH_USE_NONE */
 } states[] = {
-    [PH_CH_QUEUED] = {"queued", NULL,
-                      TO(QUEUED) | TO(STARTING) | TO(BACKOFF) | TO(HOLDING) | TO(PARKED) |
-                          TO(ASLEEP)},
-    [PH_CH_STARTING] = {"starting", NULL,
-                        TO(RUNNING) | TO(PARKED) | TO(STOPPING) | TO(BACKOFF) | TO(FAILED)},
-    [PH_CH_RUNNING] = {"running", "runs", TO(HOLDING) | TO(STOPPING) | TO(QUEUED) | TO(BACKOFF)},
-    [PH_CH_HOLDING] = {"holding", "is about to move",
-                       TO(PARKED) | TO(STOPPING) | TO(RUNNING) | TO(QUEUED) | TO(ASLEEP)},
-    [PH_CH_PARKED] = {"parked", NULL,
-                      TO(PARKED) | TO(RUNNING) | TO(STOPPING) | TO(QUEUED) | TO(BACKOFF)},
-    [PH_CH_STOPPING] = {"stopping", "is to end",
-                        TO(PARKED) | TO(QUEUED) | TO(BACKOFF) | TO(ASLEEP)},
-    [PH_CH_BACKOFF] = {"backoff", "waits before it starts again",
-                       TO(QUEUED) | TO(HOLDING) | TO(PARKED) | TO(ASLEEP)},
-    [PH_CH_FAILED] = {"failed", "did not start", TO(BACKOFF)},
-    [PH_CH_COMMITTING] = {"committing", "commits its last write", 0},
-    [PH_CH_ASLEEP] = {"asleep", "sleeps", TO(ASLEEP) | TO(QUEUED) | TO(HOLDING)},
+    [PH_CH_QUEUED] = {.name = "queued",
+                      .next = TO(QUEUED) | TO(STARTING) | TO(BACKOFF) | TO(HOLDING) | TO(PARKED) |
+                              TO(ASLEEP),
+                      .process = NO_PROCESS,
+                      .then = OPEN_OR_THERE},
+    [PH_CH_STARTING] = {.name = "starting",
+                        .next = TO(RUNNING) | TO(PARKED) | TO(STOPPING) | TO(BACKOFF) | TO(FAILED),
+                        .process = NO_PROCESS,
+                        .then = OPEN_OR_THERE | THEN(NONE),
+                        .timer_uses = USE(START_LIMIT)},
+    [PH_CH_RUNNING] = {.name = "running",
+                       .logged = "runs",
+                       .next = TO(HOLDING) | TO(STOPPING) | TO(QUEUED) | TO(BACKOFF),
+                       .process = HAS_PROCESS,
+                       .then = OPEN_OR_THERE,
+                       .timer_uses = USE(STAY) | USE(READING)},
+    [PH_CH_HOLDING] = {.name = "holding",
+                       .logged = "is about to move",
+                       .next = TO(PARKED) | TO(STOPPING) | TO(RUNNING) | TO(QUEUED) | TO(ASLEEP),
+                       .process = MAY_HAVE_PROCESS,
+                       .then = OPEN_OR_THERE,
+                       .timer_uses = USE(STAY) | USE(READING)},
+    [PH_CH_PARKED] = {.name = "parked",
+                      .next = TO(PARKED) | TO(RUNNING) | TO(STOPPING) | TO(QUEUED) | TO(BACKOFF),
+                      .process = MAY_HAVE_PROCESS,
+                      .then = OPEN_OR_THERE,
+                      .timer_uses = USE(STAY) | USE(READING)},
+    [PH_CH_STOPPING] = {.name = "stopping",
+                        .logged = "is to end",
+                        .next = TO(PARKED) | TO(QUEUED) | TO(BACKOFF) | TO(ASLEEP),
+                        .process = HAS_PROCESS,
+                        .then = OPEN_OR_THERE | THEN(HERE) | THEN(NONE),
+                        .timer_uses = USE(SHUTDOWN) | USE(READING)},
+    [PH_CH_BACKOFF] = {.name = "backoff",
+                       .logged = "waits before it starts again",
+                       .next = TO(QUEUED) | TO(HOLDING) | TO(PARKED) | TO(ASLEEP),
+                       .process = NO_PROCESS,
+                       .then = OPEN_OR_THERE,
+                       .timer_uses = USE(BACKOFF) | USE(DEFERRAL)},
+    [PH_CH_FAILED] = {.name = "failed",
+                      .logged = "did not start",
+                      .next = TO(BACKOFF),
+                      .process = NO_PROCESS,
+                      .then = THEN(OPEN),
+                      .timer_uses = USE(VERDICT)},
+    [PH_CH_COMMITTING] = {.name = "committing",
+                          .logged = "commits its last write",
+                          .process = NO_PROCESS,
+                          .then = OPEN_OR_THERE,
+                          .timer_uses = USE(GIVING_WAY)},
+    [PH_CH_ASLEEP] = {.name = "asleep",
+                      .logged = "sleeps",
+                      .next = TO(ASLEEP) | TO(QUEUED) | TO(HOLDING),
+                      .process = NO_PROCESS,
+                      .then = THEN(OPEN)},
 };
+
+static bool permits_timer(const ph_child *c, ph_timer_use use) {
+  return use == PH_USE_NONE || (states[c->state].timer_uses & 1u << use) != 0;
+}
+
+int ph__child_set_timer(ph_child *c, ph_timer_use use, uint64_t ms) {
+  PH_ASSERTF(permits_timer(c, use), "child %.*s: timer use %d while %s", (int)c->row->id_len,
+             c->row->id, use, states[c->state].name);
+  ph_extra *extra = ph__child_extra(c);
+  if (!extra) return PH_ENOMEM;
+  int err = ph_timer_start(&c->hub->sys->timers, &extra->timer, ph_due(c->hub->env, ms));
+  extra->timer_use = (uint8_t)(err ? PH_USE_NONE : use);
+  return err;
+}
+
+void ph__child_stop_timer(ph_child *c) {
+  if (ph__timer_use(c) == PH_USE_NONE) return;
+  ph_timer_stop(&c->hub->sys->timers, &c->extra->timer);
+  c->extra->timer_use = PH_USE_NONE;
+}
+
+#define CHECK(c, condition)                                                                        \
+  PH_VERIFYF(condition, "child %.*s (%s, then %d, timer %d): %s", (int)(c)->row->id_len,           \
+             (c)->row->id, states[(c)->state].name, (c)->then, ph__timer_use(c), #condition)
+
+void ph__child_check_state(const ph_child *c) {
+  bool needs_process = states[c->state].process == HAS_PROCESS;
+  bool may_have_process = states[c->state].process != NO_PROCESS;
+  bool is_armed = c->extra && ph_timer_armed(&c->extra->timer);
+  CHECK(c, c->proc ? may_have_process : !needs_process);
+  CHECK(c, states[c->state].then & 1u << c->then);
+  CHECK(c, permits_timer(c, ph__timer_use(c)));
+  CHECK(c, !is_armed || ph__timer_use(c) != PH_USE_NONE);
+  CHECK(c, ph__timer_use(c) != PH_USE_READING || c->reads);
+  CHECK(c, !c->report || c->state == PH_CH_FAILED);
+}
 
 ph_list *ph__child_list(ph_hub *h, ph_child_state state) {
   if (state == PH_CH_QUEUED) return &h->children.queue;
@@ -103,14 +186,13 @@ void ph__child_becomes(ph_child *c, ph_child_state state) {
   if (h->env->log_level >= PH_LOG_DEBUG && states[state].logged)
     ph_logf(h->env, PH_LOG_DEBUG, "hub %s: child %.*s %s", h->id, (int)r->id_len, r->id,
             states[state].logged);
-  bool begins_or_ends_stop = state == PH_CH_STOPPING || from == PH_CH_STOPPING;
-  if (begins_or_ends_stop && state != PH_CH_COMMITTING && c->extra && !c->reads)
-    ph_timer_stop(&h->sys->timers, &c->extra->timer);
   h->children.waiting -= ph__has_failed(c);
   h->children.asleep -= from == PH_CH_ASLEEP;
   c->state = (uint8_t)state;
   h->children.asleep += state == PH_CH_ASLEEP;
   h->children.waiting += ph__has_failed(c);
+  c->report = false;
+  if (!permits_timer(c, ph__timer_use(c))) ph__child_stop_timer(c);
   if (is_parked_by_process(from, state)) return;
   ph_list_remove(&c->list);
   ph_list_push(ph__child_list(h, state), &c->list);

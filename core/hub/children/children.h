@@ -34,6 +34,19 @@ typedef enum ph_child_then {
   PH_THEN_NONE   /* nothing: it was given up while it started, and is to be stopped then */
 } ph_child_then;
 
+/* What the child's timer is armed for. child_state.c lists the uses that each state permits. */
+typedef enum ph_timer_use {
+  PH_USE_NONE,
+  PH_USE_START_LIMIT, /* a start function that delays a leave or a replica is abandoned */
+  PH_USE_STAY,        /* the process may defer a move no longer (stay.c) */
+  PH_USE_READING,     /* checks whether the process still reads its messages (last.c) */
+  PH_USE_SHUTDOWN,    /* the process is killed */
+  PH_USE_BACKOFF,     /* the child starts again after a failure */
+  PH_USE_DEFERRAL,    /* the child starts again after it has waited for another holder */
+  PH_USE_VERDICT,     /* a failed first start is reported to its requester again */
+  PH_USE_GIVING_WAY   /* the peers of an ended child's moves have had time to give way */
+} ph_timer_use;
+
 /* What would the exit of its process mean? See ending.c. */
 typedef enum ph_instance_stage {
   PH_INSTANCE_NONE,       /* nothing: no process speaks for the child */
@@ -48,7 +61,7 @@ typedef enum ph_instance_stage {
 typedef struct ph_extra { /* what only those have that have failed, move, have a role, or are being
                              stopped */
   ph_child *child;
-  ph_timer timer;      /* backoff, or the end of the shutdown time */
+  ph_timer timer;      /* for timer_use; not armed if that has no time limit */
   ph_timer sleep;      /* sleep.c: the end of its idle time, or its alarm */
   uint64_t started_at; /* after a failure */
   uint64_t window_at;
@@ -56,7 +69,7 @@ typedef struct ph_extra { /* what only those have that have failed, move, have a
   uint32_t failures;           /* of its start function, since it was last passed over */
   bool restore_failed;         /* the last instance could not take over the saved state */
   bool needs_other_code;       /* ... or a fork, because of its version: another node is to try */
-  bool defers;                 /* it backs off only because another node has the child too */
+  uint8_t timer_use;           /* ph_timer_use */
   /* once.c */
   bool signal_waits, rolls_back, is_asked;
   bool is_overdue;            /* its `shutdown` has passed during a step */
@@ -111,6 +124,10 @@ static inline struct ph_move *ph__move_of(const ph_child *c) {
   return c->extra ? c->extra->move : NULL;
 }
 
+static inline ph_timer_use ph__timer_use(const ph_child *c) {
+  return c->extra ? (ph_timer_use)c->extra->timer_use : PH_USE_NONE;
+}
+
 /* True while the child waits after a failure: see ph_children.waiting. */
 static inline bool ph__has_failed(const ph_child *c) {
   return c->state == PH_CH_BACKOFF || c->state == PH_CH_FAILED;
@@ -142,17 +159,22 @@ typedef struct ph_children {
 } ph_children;
 
 /* ---- child_state.c */
-/* The only function that changes a child's state. Its list and its running fact follow. */
+/* The only function that changes a child's state. Its list and its running fact follow, and the
+ * data of the old state is cleared. */
 void ph__child_becomes(ph_child *c, ph_child_state state);
 ph_list *ph__child_list(ph_hub *h, ph_child_state state); /* where children in that state are */
 void ph__child_then(ph_child *c, ph_child_then then);     /* and counts it in moves.count */
 void ph__child_tell(ph_child *c);                         /* renews its running fact */
 bool ph__is_secret(const ph_child *c); /* on its way from another node, which has it yet */
+/* Arms the timer in place of any earlier use. PH_ENOMEM: the timer is stopped. */
+int ph__child_set_timer(ph_child *c, ph_timer_use use, uint64_t ms) PH_MUST_CHECK;
+void ph__child_stop_timer(ph_child *c);
+void ph__child_check_state(const ph_child *c); /* asserts that the state permits the child's data */
 
 /* ---- child.c */
-void ph__children_begin(ph_hub *h);
-void ph__children_end(ph_hub *h);       /* after ph__children_kill */
 ph_extra *ph__child_extra(ph_child *c); /* makes it if need be; NULL: no memory */
+void ph__children_begin(ph_hub *h);
+void ph__children_end(ph_hub *h); /* after ph__children_kill */
 int ph__child_start(ph_hub *h, ph_row *r,
                     bool first);             /* by its shown intent; first: it never ran */
 void ph__child_stop(ph_hub *h, ph_child *c); /* may free it at once; a move with its state ends */
@@ -181,8 +203,9 @@ void ph__children_kill(ph_hub *h);
 void ph__children_mend(ph_hub *h); /* arms the timers that there was no memory for */
 extern const ph_behaviour ph__hub_behaviour;
 
-void ph__child_signal(ph_hub *h, ph_child *c);  /* STOPPING: its process is to end */
-void ph__child_timer(ph_child *c, uint64_t ms); /* without memory it fires at once */
+void ph__child_signal(ph_hub *h, ph_child *c); /* STOPPING: its process is to end */
+/* Gives a process that reads or stops so much time. Without memory, it stops reading at once. */
+void ph__child_allow_time(ph_child *c, uint64_t ms);
 
 /* ---- ending.c */
 void ph__instance_started(ph_child *c); /* its start function has answered, or has failed */

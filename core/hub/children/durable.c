@@ -354,7 +354,7 @@ bool ph__may_overlap(const ph_child *c) {
 
 /* For a short time after the end, the other nodes of its moves may still be giving way. */
 static bool is_recent_end(const ph_child *c) {
-  return c->state != PH_CH_COMMITTING || ph_timer_armed(&c->extra->timer);
+  return c->state != PH_CH_COMMITTING || ph__timer_use(c) == PH_USE_GIVING_WAY;
 }
 
 static bool follows_leave(const ph_hub *h) {
@@ -438,7 +438,7 @@ static bool has_handed_over(const ph_child *c, const ph_saver *s) {
 
 /* The holder for which this child defers its start may in turn be waiting for the row. */
 static bool blocks_rival(const ph_child *c, const ph_saver *s) {
-  bool defers = c->state == PH_CH_BACKOFF && c->extra->defers;
+  bool defers = ph__timer_use(c) == PH_USE_DEFERRAL;
   bool may_release = s->handle.backend->excludes && !s->ends && ph__handle_is_committed(&s->handle);
   return defers && may_release && ph__has_rival(c->hub, c->row) && !PH_BROKEN(DEFERRED_ROW);
 }

@@ -34,7 +34,7 @@ static bool mark(ph_hub *h, ph_child *c) {
   c->reads = true;
   c->left = c->proc->mailbox.count;
   h->children.reading++;
-  ph__child_timer(c, patience(c));
+  ph__child_allow_time(c, patience(c));
   return c->reads;
 }
 
@@ -42,6 +42,7 @@ void ph__child_read(ph_child *c, bool all) {
   ph_hub *h = c->hub;
   if (!c->reads) return;
   c->reads = false;
+  ph__child_stop_timer(c);
   h->children.reading--;
   ph__kick(h);
   if (!all) ph__note(h, "a child of the last node leaves messages unread", c->row);
@@ -56,7 +57,7 @@ void ph__child_looks(ph_child *c) {
     return;
   }
   c->left = left;
-  ph__child_timer(c, patience(c));
+  ph__child_allow_time(c, patience(c));
 }
 
 bool ph__child_reads(ph_hub *h, ph_child *c) {

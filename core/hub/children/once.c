@@ -227,7 +227,7 @@ static void forget_step(const ph_child *c) {
 static void wait_at_most(ph_child *c, uint64_t ms) {
   uint64_t left = ph__leave_left(c->hub);
   if (c->hub->self.leaving && left < ms) ms = left;
-  if (ms != PH_SHUTDOWN_INFINITY) ph__child_timer(c, ms);
+  if (ms != PH_SHUTDOWN_INFINITY) ph__child_allow_time(c, ms);
 }
 
 void ph_child_set_activity(ph_child *c, ph_activity activity) {

@@ -14,11 +14,11 @@ static uint64_t patience(const ph_hub *h) {
 
 bool ph__child_stays(ph_hub *h, ph_child *c) {
   if (!c->proc || !c->proc->stays || c->urged || h->self.leaving) return false;
-  ph_extra *t = ph__child_extra(c);
-  if (t && !ph_timer_armed(&t->timer)) {
-    ph__child_timer(c, patience(h));
+  if (ph__timer_use(c) != PH_USE_NONE) return true;
+  if (ph__child_set_timer(c, PH_USE_STAY, patience(h)))
+    ph__oom(h);
+  else
     ph__event_deferred(c);
-  }
   return true;
 }
 
@@ -45,8 +45,7 @@ void ph__child_has_left(ph_child *c) {
 void ph__child_belongs(ph_child *c) {
   if (c->state != PH_CH_RUNNING || !c->extra) return;
   c->urged = false;
-  if (c->reads) return; /* the timer limits the wait of the last node instead: see last.c */
-  ph_timer_stop(&c->hub->sys->timers, &c->extra->timer);
+  if (ph__timer_use(c) == PH_USE_STAY) ph__child_stop_timer(c);
 }
 
 void ph_stay(ph_proc *p, bool on) {

@@ -78,9 +78,6 @@ static void check_move(const ph_row *r, const ph_move *m) {
 }
 
 static void check_process(const ph_row *r, const ph_child *c) {
-  bool needs_process = c->state == PH_CH_RUNNING || c->state == PH_CH_STOPPING;
-  bool may_have_process = needs_process || c->state == PH_CH_HOLDING || c->state == PH_CH_PARKED;
-  CHECK(r, c->proc ? may_have_process : !needs_process);
   CHECK(r, !c->proc || ph_child_of(c->proc) == c);
   CHECK(r, c->state != PH_CH_STARTING || ph_child_starting(c->hub, c->token) == c);
 }
@@ -99,8 +96,9 @@ static void check_child(const ph_hub *h, const ph_row *r) {
   CHECK(r, c->state != PH_CH_ASLEEP || (c->spec->sleep_after && !ph__move_of(c)));
   CHECK(r, !c->dozes || c->state == PH_CH_STOPPING);
   CHECK(r, (own->state == PH_FACT_FAILED) == (c->state == PH_CH_FAILED));
-  CHECK(r, c->state != PH_CH_RUNNING || own->serial == ph_id_serial(c->proc->pid));
+  CHECK(r, c->state != PH_CH_RUNNING || !c->proc || own->serial == ph_id_serial(c->proc->pid));
   CHECK(r, c->state != PH_CH_PARKED || ph__move_of(c));
+  ph__child_check_state(c);
   if (ph__move_of(c)) check_move(r, ph__move_of(c));
 }
 

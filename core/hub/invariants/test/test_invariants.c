@@ -41,6 +41,12 @@ static void a_child_out_of_step_with_its_state_is_noticed(void **state) {
                    ph_list_push(&h->children.queue, &c->list), ph__check_hub(h));
   EXPECT_VIOLATION("PH_FACT_RUNNING", c->state = PH_CH_STOPPING, ph__check_row(h, c->row));
   EXPECT_VIOLATION("needs_process", c->proc = NULL, ph__check_row(h, c->row));
+  EXPECT_VIOLATION(".then & 1u", c->then = PH_THEN_NONE, ph__check_row(h, c->row));
+  EXPECT_VIOLATION("permits_timer", ph__child_extra(c)->timer_use = PH_USE_BACKOFF,
+                   ph__check_row(h, c->row));
+  EXPECT_VIOLATION("is_armed", (void)!ph__child_set_timer(c, PH_USE_STAY, 1),
+                   c->extra->timer_use = PH_USE_NONE, ph__check_row(h, c->row));
+  EXPECT_VIOLATION("c->report", c->report = true, ph__check_row(h, c->row));
   EXPECT_VIOLATION("move step",
                    ph__move_new(c, PH_MV_ARRIVAL, h->self.node)->step = PH_AWAITS_COMMIT,
                    ph__check_row(h, c->row));
