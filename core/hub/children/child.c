@@ -571,9 +571,7 @@ static void restart_all(ph_hub *h, ph_child *failed) {
   h->children.restarts = 0;
   ph__child_again(failed);
   PH_EACH_SAFE(ph_child, c, &h->children.all, list) {
-    if (c->state != PH_CH_RUNNING) continue;
-    ph__child_stop(h, c);
-    ph__child_then(c, PH_THEN_HERE);
+    if (c->state == PH_CH_RUNNING) ph__child_restart(h, c, PH_MANNER_PLAIN);
   }
 }
 
@@ -617,12 +615,11 @@ void ph__child_adopt_spec(ph_child *c) {
 static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
   if (c->then == PH_THEN_NONE) {
     given_up(h, c);
-  } else if (c->then == PH_THEN_HERE) {
+  } else if (ph__restarts_here(c)) {
     ph__mail_ends(h, c, p, NULL);
+    if (c->then == PH_THEN_HERE) ph__child_adopt_spec(c);
     ph__child_then(c, PH_THEN_OPEN);
-    if (!c->dozes) ph__child_adopt_spec(c);
     c->slept = ph_id_serial(p->pid);
-    c->dozes = false;
     if (c->extra && c->extra->needs_other_code)
       ph__child_failed(h, c);
     else
@@ -761,8 +758,9 @@ void ph__child_allow_time(ph_child *c, uint64_t ms) {
 
 static int ask_to_end(ph_hub *h, ph_child *c) {
   static const char sleep[] = "\x92\xa8shutdown\xa5sleep"; /* { "shutdown", "sleep" }, packed */
-  ph_bytes *reason = c->dozes ? ph_bytes_new(h->env, sleep, sizeof sleep - 1)
-                              : ph_bytes_ref(ph_reason_get(h->sys, PH_REASON_SHUTDOWN));
+  ph_bytes *reason = c->then == PH_THEN_SLEEP
+                         ? ph_bytes_new(h->env, sleep, sizeof sleep - 1)
+                         : ph_bytes_ref(ph_reason_get(h->sys, PH_REASON_SHUTDOWN));
   int err = reason ? ph__instance_signal(c, reason) : PH_ENOMEM;
   ph_bytes_unref(h->env, reason);
   return err;
@@ -803,15 +801,23 @@ void ph__child_ends(ph_hub *h, ph_child *c) {
   if (!ph__child_reads(h, c)) ph__child_signal(h, c);
 }
 
+static void drop_move(ph_child *c) {
+  if (!c->extra) return;
+  ph__move_free(c->extra->move);
+  c->extra->move = NULL;
+}
+
+void ph__child_restart(ph_hub *h, ph_child *c, ph_restart_manner manner) {
+  PH_ASSERT(c->proc && c->state != PH_CH_STOPPING);
+  if (manner == PH_MANNER_OUTDATED) c->blank = true;
+  drop_move(c);
+  ph__child_then(c, manner == PH_MANNER_SLEEP ? PH_THEN_SLEEP : PH_THEN_HERE);
+  ph__child_ends(h, c);
+}
+
 void ph__child_stop(ph_hub *h, ph_child *c) {
-  if (c->then == PH_THEN_HERE) {
-    ph__child_then(c, PH_THEN_OPEN);
-    c->dozes = false;
-  }
-  if (c->extra && c->state != PH_CH_COMMITTING) {
-    ph__move_free(c->extra->move);
-    c->extra->move = NULL;
-  }
+  if (ph__restarts_here(c)) ph__child_then(c, PH_THEN_OPEN);
+  if (c->state != PH_CH_COMMITTING) drop_move(c);
   switch ((ph_child_state)c->state) {
   case PH_CH_STOPPING: /* it may have been given time */
     if (c->proc && has_lapsed(h) && kill_process(h, c)) ph__child_allow_time(c, VERDICT_MS);

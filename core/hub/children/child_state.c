@@ -49,7 +49,7 @@ void ph__child_tell(ph_child *c) {
 void ph__child_then(ph_child *c, ph_child_then then) {
   c->hub->moves.count -= c->then == PH_THEN_THERE;
   c->hub->moves.count += then == PH_THEN_THERE;
-  c->then = then & 3;
+  c->then = then & 7;
 }
 
 /* ---- Transitions */
@@ -103,7 +103,7 @@ static const struct {
                         .logged = "is to end",
                         .next = TO(PARKED) | TO(QUEUED) | TO(BACKOFF) | TO(ASLEEP),
                         .process = HAS_PROCESS,
-                        .then = OPEN_OR_THERE | THEN(HERE) | THEN(NONE),
+                        .then = OPEN_OR_THERE | THEN(HERE) | THEN(SLEEP) | THEN(NONE),
                         .timer_uses = USE(SHUTDOWN) | USE(READING)},
     [PH_CH_BACKOFF] = {.name = "backoff",
                        .logged = "waits before it starts again",

@@ -30,9 +30,17 @@ typedef enum ph_child_state {
 typedef enum ph_child_then {
   PH_THEN_OPEN,  /* as it ends, or as whoever has stopped it says */
   PH_THEN_HERE,  /* another one begins here */
+  PH_THEN_SLEEP, /* the same, once the child is wanted again (sleep.c) */
   PH_THEN_THERE, /* one runs on another node, or is to begin there */
   PH_THEN_NONE   /* nothing: it was given up while it started, and is to be stopped then */
 } ph_child_then;
+
+/* Why the hub replaces an instance with another one on this node. */
+typedef enum ph_restart_manner {
+  PH_MANNER_PLAIN,
+  PH_MANNER_SLEEP,   /* `terminate` gets the reason { "shutdown", "sleep" } */
+  PH_MANNER_OUTDATED /* the instance is killed, since `terminate` must not run with its state */
+} ph_restart_manner;
 
 /* What the child's timer is armed for. child_state.c lists the uses that each state permits. */
 typedef enum ph_timer_use {
@@ -100,7 +108,7 @@ typedef struct ph_child { /* its row has a fact of hub->self */
   ph_extra *extra; /* NULL: none */
   uint32_t placed; /* Of the view in which its place was last chosen: see consistent_hashing.c. */
   uint8_t state;
-  uint8_t then : 2;   /* ph_child_then */
+  uint8_t then : 3;   /* ph_child_then */
   uint8_t stage : 3;  /* ph_instance_stage */
   bool ran : 1;       /* it has run here, and nowhere else since */
   bool report : 1;    /* FAILED: its requester is to be told */
@@ -112,7 +120,6 @@ typedef struct ph_child { /* its row has a fact of hub->self */
   bool urged : 1;     /* it moves though its process asks to stay (stay.c) */
   bool announced : 1; /* hooks have heard that it is about to start here */
   bool wanted : 1;    /* it is to have a process, although its register may have a sleep mark */
-  bool dozes : 1;     /* STOPPING: its process ends because it falls asleep */
 } ph_child;
 
 static inline void ph__child_wanted(ph_child *c) {
@@ -126,6 +133,11 @@ static inline struct ph_move *ph__move_of(const ph_child *c) {
 
 static inline ph_timer_use ph__timer_use(const ph_child *c) {
   return c->extra ? (ph_timer_use)c->extra->timer_use : PH_USE_NONE;
+}
+
+/* True while an instance ends so that another one can follow on this node. */
+static inline bool ph__restarts_here(const ph_child *c) {
+  return c->then == PH_THEN_HERE || c->then == PH_THEN_SLEEP;
 }
 
 /* True while the child waits after a failure: see ph_children.waiting. */
@@ -186,6 +198,9 @@ int ph__child_merges(ph_child *c, const ph_nodeent *from, uint64_t number, const
 struct ph_move *ph__child_arrives(ph_hub *h, ph_row *r, ph_nodeent *from);
 void ph__child_ends(ph_hub *h, ph_child *c); /* PARKED: its process is stopped, it stays */
 void ph__child_again(ph_child *c);           /* it is to start here: it is queued, or sleeps */
+/* Ends the child's process and its move. The next instance follows here, unless ph__child_stop is
+ * called meanwhile. */
+void ph__child_restart(ph_hub *h, ph_child *c, ph_restart_manner manner);
 /* Gives a child without a process the latest spec of its start. */
 void ph__child_adopt_spec(ph_child *c);
 /* Tells hooks that it is about to start, once. True: they have yet to run. */

@@ -226,9 +226,7 @@ static void fenced(ph_hub *h, ph_child *c, ph_saver *s) {
   ph__saver_release(s, PH_EEXIT);
   if (c->state != PH_CH_RUNNING) return;
   ph__note(h, "an instance is fenced by another owner", c->row);
-  c->blank = true;
-  ph__child_stop(h, c);
-  ph__child_then(c, PH_THEN_HERE);
+  ph__child_restart(h, c, PH_MANNER_OUTDATED);
 }
 
 /* ---- Forks */
@@ -452,8 +450,7 @@ static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
   if (c->state != PH_CH_RUNNING || c->reads || s->merging) return;
   if (ph__is_about_to_end(c) || ph__is_over(c)) return;
   if (c->extra->needs_other_code) {
-    ph__child_stop(h, c);
-    ph__child_then(c, PH_THEN_HERE);
+    ph__child_restart(h, c, PH_MANNER_PLAIN);
   } else if (!merge_next(h, c, s) && s->handle.state == PH_HANDLE_OPEN) {
     resolve(h, c, s);
   }

@@ -76,9 +76,7 @@ static bool fall_asleep(ph_hub *h, ph_child *c, ph_saver *s) {
   ph__note(h, "an idle child falls asleep", c->row);
   s->needed = s->handle.written;
   c->wanted = false;
-  c->dozes = true;
-  ph__child_stop(h, c);
-  ph__child_then(c, PH_THEN_HERE);
+  ph__child_restart(h, c, PH_MANNER_SLEEP);
   return true;
 }
 

@@ -94,7 +94,6 @@ static void check_child(const ph_hub *h, const ph_row *r) {
   CHECK(r, (own->state == PH_FACT_BACKOFF) == backs_off);
   CHECK(r, ph__is_asleep(own) == (c->state == PH_CH_ASLEEP));
   CHECK(r, c->state != PH_CH_ASLEEP || (c->spec->sleep_after && !ph__move_of(c)));
-  CHECK(r, !c->dozes || c->state == PH_CH_STOPPING);
   CHECK(r, (own->state == PH_FACT_FAILED) == (c->state == PH_CH_FAILED));
   CHECK(r, c->state != PH_CH_RUNNING || !c->proc || own->serial == ph_id_serial(c->proc->pid));
   CHECK(r, c->state != PH_CH_PARKED || ph__move_of(c));

@@ -291,7 +291,7 @@ static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m, uint64_t star
   }
   const ph_child *c = row ? row->child : NULL;
   /* What an instance that restarts has not read goes first, so this goes behind it. */
-  bool restarts = c && c->state == PH_CH_STOPPING && c->then == PH_THEN_HERE;
+  bool restarts = c && ph__restarts_here(c);
   bool here = c && (c->state == PH_CH_RUNNING || c->state == PH_CH_HOLDING || restarts) && c->proc;
   if (here && ph__one_active(h)) here = ph__own_fact(c)->role == PH_ACTS; /* it may stand by */
   if (here && !c->proc->killed && (!p || ph_list_empty(&p->mail))) {
@@ -369,7 +369,7 @@ void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *ov
   bool served = p->served;
   uint64_t start = ph__start_tag(h, ph__child_num(c));
   /* The hub has ended the instance, for a restart or a sleep: callers repeat their unread calls. */
-  bool is_replaced = c->then == PH_THEN_HERE;
+  bool is_replaced = ph__restarts_here(c);
   if (!PH_BROKEN(NEEDS) && !is_replaced) ph_refuse_needing(p, served ? PH_EAGAIN : PH_ENOPROC);
   if (PH_BROKEN(MAIL)) return;
   while ((m = is_replaced ? ph_take_by_id(p, &at) : ph_take_by_id_of_dead(p, &at))) {

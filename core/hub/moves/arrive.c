@@ -36,8 +36,7 @@ static void saved_state_fails(ph_hub *h, ph_move *m) {
     ph__child_waits(c);
     return;
   }
-  ph__child_then(c, PH_THEN_HERE);
-  ph__child_ends(h, c);
+  ph__child_restart(h, c, PH_MANNER_OUTDATED);
 }
 
 static void keep_reason(ph_hub *h, const ph_move *m) {

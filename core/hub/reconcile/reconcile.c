@@ -93,7 +93,7 @@ static void held_here(ph_hub *h, ph_row *r) {
   }
   if (other) {
     /* A restart ends first, because that passes the unread messages on. */
-    if (c->state == PH_CH_STOPPING && c->then == PH_THEN_HERE) return;
+    if (ph__restarts_here(c)) return;
     if (c->state != PH_CH_STOPPING && c->state != PH_CH_HOLDING && c->then != PH_THEN_NONE)
       ph__note(h, "holders of one start merge after a heal", r);
     if (ph__migration(h)->give_way && !c->spec->durable && !ph__has_only_stood_by(c))

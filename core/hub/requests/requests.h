@@ -276,7 +276,7 @@ ph_on_row ph__on_start, ph__on_stop, ph__on_result, ph__on_settled, ph__on_unsur
 /* ---- restart.c */
 /* 0 if the child is settled on this node, or no node has it. Errors as of ph_hub_restart. */
 int ph__restart_check(ph_hub *h, const ph_row *r) PH_MUST_CHECK;
-void ph__restart_here(ph_hub *h, ph_child *c); /* after that check */
+void ph__restart_here(ph_hub *h, ph_child *c, ph_restart_manner manner); /* after that check */
 /* Restarts an instance that has missed a change of its spec, and returns whether it did. */
 bool ph__restart_outdated(ph_hub *h, ph_child *c);
 

@@ -46,14 +46,13 @@ int ph__restart_check(ph_hub *h, const ph_row *r) {
   return check(h, r, NULL);
 }
 
-void ph__restart_here(ph_hub *h, ph_child *c) {
+void ph__restart_here(ph_hub *h, ph_child *c, ph_restart_manner manner) {
   ph_fact *pass = ph__pass_find(c->row, &h->self);
   if (pass) ph__own_pass_over(h, pass); /* earlier failures count no more */
   if (c->extra) c->extra->backoffs = c->extra->restarts = 0;
   c->wanted = true;
   if (c->state == PH_CH_RUNNING) { /* the instance keeps its spec until it has exited */
-    ph__child_stop(h, c);
-    ph__child_then(c, PH_THEN_HERE);
+    ph__child_restart(h, c, manner);
     return;
   }
   ph_spec *old = ph_spec_ref(c->spec); /* a start function may still use it */
@@ -96,7 +95,7 @@ bool ph__restart_outdated(ph_hub *h, ph_child *c) {
     return true;
   }
   ph__saved_respec(c);
-  ph__restart_here(h, c);
+  ph__restart_here(h, c, PH_MANNER_PLAIN);
   return true;
 }
 
@@ -104,7 +103,7 @@ int ph_hub_restart(ph_hub *h, const char *id, size_t len) {
   ph_row *r = ph_hub_find(h, id, len);
   int err = check(h, r, NULL);
   if (r) ph__sleeper_awaited(h, r);
-  if (!err && r->child) ph__restart_here(h, r->child);
+  if (!err && r->child) ph__restart_here(h, r->child, PH_MANNER_PLAIN);
   return err;
 }
 
@@ -156,7 +155,7 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
     if (*why) return PH_ESPEC;
     err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);
   }
-  if (!err && r->child) ph__restart_here(h, r->child);
+  if (!err && r->child) ph__restart_here(h, r->child, PH_MANNER_PLAIN);
   return err;
 }
 

@@ -88,7 +88,6 @@ int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, p
   if (err) return err;
   ph_logf(h->env, PH_LOG_INFO, "hub %s: the saved state of child %.*s is replaced on request",
           h->id, (int)len, id);
-  s->child->blank = true; /* `terminate` must not run with the old state */
-  ph__restart_here(h, s->child);
+  ph__restart_here(h, s->child, PH_MANNER_OUTDATED);
   return 0;
 }
