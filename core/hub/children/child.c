@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hub/children/linger.h"
 #include "hub/children/runs.h"
 #include "hub/internal.h"
 #include "hub/once.h"

@@ -290,9 +290,6 @@ bool ph__is_ending(const ph_child *c); /* after that */
 static inline bool ph__is_about_to_end(const ph_child *c) {
   return c->stage == PH_INSTANCE_COMMITS_END || ph__is_ending(c);
 }
-/* It is about to go. True: it has to commit something first. Begins the tombstone, if one is due.
- */
-bool ph__saved_lingers(ph_hub *h, ph_child *c);
 /* Ends the start for good. PH_ENOMEM */
 int ph__end_start(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_CHECK;
 /* Of several live starts the first one stays. If there is a register, its owner ends the others,

@@ -9,7 +9,7 @@
 #include "hub/internal.h"
 #include "hub/state.h"
 
-enum { TAKE_MS = 3000, RECENT_LEAVE_MS = 3000 };
+enum { TAKE_MS = 3000 };
 
 /* PH_ENOMEM: the child may have a saver whose handle is closed. */
 static int open_register(ph_hub *h, ph_child *c) {
@@ -348,64 +348,6 @@ bool ph__may_overlap(const ph_child *c) {
   bool awaits_row = c->hub->directory->needs_handle(c->spec) && !holds_row;
   bool may_end = c->spec->restart != PH_RESTART_PERMANENT;
   return !ph__may_save(c) && (!may_end || !awaits_row || PH_BROKEN(END_WITHOUT_ROW));
-}
-
-/* For a short time after the end, the other nodes of its moves may still be giving way. */
-static bool is_recent_end(const ph_child *c) {
-  return c->state != PH_CH_COMMITTING || ph__timer_use(c) == PH_USE_GIVING_WAY;
-}
-
-static bool follows_leave(const ph_hub *h) {
-  return h->quorum.left_at && ph_now(h->env) - h->quorum.left_at < PH_MS(RECENT_LEAVE_MS);
-}
-
-/* A node that holds the child's row in the database may delete it without a quorum.
- * A node that still waits for the row keeps waiting only if a graceful leave has cost the quorum.
- * Behind a partition, it could get the row of a later child of that id, and delete that one. */
-static bool ends_without_quorum(const ph_child *c, const ph_saver *s) {
-  const ph_handle *handle = &s->handle;
-  if (!s->ends || !handle->backend->excludes || handle->blocked || PH_BROKEN(HELD_END))
-    return false;
-  bool may_claim = is_recent_end(c) && follows_leave(c->hub);
-  return handle->state == PH_HANDLE_OPEN || (handle->state == PH_HANDLE_OPENING && may_claim);
-}
-
-/* Only this node knows of the end, so it keeps the child unless another node may own it. Instances
- * that stop do not count, and nor do arriving ones while they have time to give way. */
-static bool yields_to_rival(const ph_hub *h, const ph_child *c) {
-  if (!ph__is_ending(c)) return ph__has_rival(h, c->row);
-  const ph_handle *handle = &ph__saver_of(c)->handle;
-  bool is_open = handle->state == PH_HANDLE_OPEN;
-  bool holds_row = is_open && handle->backend->excludes;
-  if (holds_row && !PH_BROKEN(END_ON_DEPARTURE)) return false;
-  bool awaits_abort = is_open || is_recent_end(c);
-  for (const ph_fact *f = c->row->facts; f; f = f->next) {
-    bool gives_way = f->state == PH_FACT_ARRIVING && awaits_abort && !PH_BROKEN(END_ON_DEPARTURE);
-    if (f->owner != &h->self && f->state != PH_FACT_STOPPING && !gives_way) return true;
-  }
-  return false;
-}
-
-bool ph__saved_lingers(ph_hub *h, ph_child *c) {
-  ph_saver *s = ph__saver_of(c);
-  if (is_closed(s) || h->life.stage == PH_ENDS) return false;
-  if (ph__partitioned(&h->self) && !ends_without_quorum(c, s)) return false;
-  ph_handle *handle = &s->handle;
-  if (handle->state == PH_HANDLE_DELETED) return !ph__is_ended(h, handle->num);
-  if (handle->state > PH_HANDLE_OPEN || yields_to_rival(h, c)) return false;
-  if (handle->state == PH_HANDLE_OPENING && ph__is_ended(h, handle->num)) return false;
-  if (handle->state == PH_HANDLE_OPEN && handle->committed < s->needed)
-    handle->backend->hurry(handle);
-  if (!s->ends) return handle->committed < s->needed && !handle->blocked;
-  if (handle->successor.spec && !h->cfg.database) {
-    if (ph__once_pass_on(h, c) == 0) return false;
-    ph__oom(h);
-    return true;
-  }
-  /* A start without a register needs no tombstone. */
-  if (!ph__has_register(h, c->row) && ph__end_start(h, c->row, handle->num, s->cause)) ph__oom(h);
-  ph__handle_remove(handle, s->cause);
-  return !handle->blocked || !h->self.leaving;
 }
 
 static void deleted(ph_hub *h, ph_child *c, ph_saver *s) {
