@@ -46,7 +46,7 @@ static void extra_free(ph_child *c) {
   ph__child_stop_timer(c);
   ph__sleep_disarm(c);
   ph_bytes_unref(h->env, c->extra->reason);
-  ph_bytes_unref(h->env, c->extra->step);
+  ph_bytes_unref(h->env, c->extra->instance.step);
   ph_ranges_deinit(&c->extra->merged);
   ph__move_free(c->extra->move);
   ph__role_end(c);
@@ -620,7 +620,8 @@ static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
     ph__mail_ends(h, c, p, NULL);
     if (c->then == PH_THEN_HERE) ph__child_adopt_spec(c);
     ph__child_then(c, PH_THEN_OPEN);
-    c->slept = ph_id_serial(p->pid);
+    if (c->extra) c->extra->slept = ph_id_serial(p->pid);
+    c->blank = false;
     if (c->extra && c->extra->needs_other_code)
       ph__child_failed(h, c);
     else
@@ -632,7 +633,7 @@ static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
 }
 
 /* Its number ends, as it is not to run again. PH_ENOMEM: it does not. */
-static int end_for_good(ph_hub *h, ph_child *c, ph_proc *p) {
+static int end_for_good(ph_hub *h, ph_child *c, ph_proc *p, uint64_t cause) {
   const ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
   if (!in) { /* it was stopped as it ended */
     ph__mail_stopped(h, c, p);
@@ -640,8 +641,7 @@ static int end_for_good(ph_hub *h, ph_child *c, ph_proc *p) {
   }
   ph_origin by = ph__origin_ref(&(ph_origin){in->spec, in->meta});
   bool saves = (ph__saver_of(c) || ph__has_register(h, c->row)) && !PH_BROKEN(END);
-  int err = saves ? ph__saved_ends(h, c, ph__once_end_cause(c))
-                  : ph__end_start(h, c->row, in->num, PH_CAUSE_PLAIN);
+  int err = saves ? ph__saved_ends(h, c, cause) : ph__end_start(h, c->row, in->num, PH_CAUSE_PLAIN);
   if (!err) ph__mail_ends(h, c, p, &by);
   ph__origin_end(h, &by);
   return err;
@@ -656,20 +656,31 @@ static void announce_exit(ph_hub *h, ph_child *c) {
   ph__own_fact_changed(c);
 }
 
+/* Resets the fields whose scope is the instance. ph__instance_exited has reset `stage`, and the
+ * saver's fields. */
+static void end_instance(ph_child *c) {
+  if (c->reads) ph__child_read(c, false);
+  ph__child_stop_timer(c);
+  c->stuck = false;
+  c->proc = NULL;
+  if (!c->extra) return;
+  ph_bytes_unref(c->hub->env, c->extra->instance.step);
+  c->extra->instance = (ph_instance_data){0};
+}
+
 static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
   ph_child *c = owner;
   ph_hub *h = c->hub;
   bool has_ended = ph__instance_exited(c, reason) && h->life.stage != PH_ENDS;
-  if (c->reads) ph__child_read(c, false);
-  ph__child_stop_timer(c);
-  c->stuck = false;
-  bool rolls_back = ph__once_exited(c);
+  bool rolls_back = c->extra && c->extra->instance.rolls_back;
+  uint64_t announced_cause = c->extra ? c->extra->instance.end_cause : 0;
+  ph__once_exited(c);
   c->served = p->served;
   if (c->state == PH_CH_STOPPING && h->children.end) ph__mail_unread(h, p);
-  c->proc = NULL;
+  end_instance(c);
   if (has_ended) {
     ph__report_run(h, c, p->pid);
-    if (!end_for_good(h, c, p)) {
+    if (!end_for_good(h, c, p, announced_cause ? announced_cause : PH_CAUSE_UNASKED)) {
       ph__child_then(c, PH_THEN_OPEN);
       gone(c);
       return;
@@ -721,7 +732,7 @@ static ph_progress progress_of(const ph_proc *p) {
   const ph_saver *s = ph__saver_of(c);
   if (!s || s->handle.state != PH_HANDLE_OPEN) return PH_PROGRESS_DONE;
   if (!ph__handle_is_committed(&s->handle)) return PH_PROGRESS_COMMITS;
-  bool may_be_calling = c->extra->activity == PH_ACTIVITY_CALLBACK;
+  bool may_be_calling = c->extra->instance.activity == PH_ACTIVITY_CALLBACK;
   if (may_be_calling && has_many_commits(c->hub)) return PH_PROGRESS_COMMITS;
   return ph__once_is_busy(c) ? PH_PROGRESS_WAITS : PH_PROGRESS_DONE;
 }

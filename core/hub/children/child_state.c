@@ -2,6 +2,7 @@
  * members. The state changes only through ph__child_becomes. */
 #include "hub/children/runs.h"
 #include "hub/internal.h"
+#include "hub/once.h"
 
 /* ---- The running fact */
 
@@ -153,6 +154,24 @@ void ph__child_stop_timer(ph_child *c) {
   PH_VERIFYF(condition, "child %.*s (%s, then %d, timer %d): %s", (int)(c)->row->id_len,           \
              (c)->row->id, states[(c)->state].name, (c)->then, ph__timer_use(c), #condition)
 
+static void check_no_instance(const ph_child *c) {
+  bool awaits_process = c->state == PH_CH_STARTING && c->stage == PH_INSTANCE_DISMISSED;
+  CHECK(c, c->stage == PH_INSTANCE_NONE || awaits_process);
+  CHECK(c, !c->reads && !c->stuck);
+  CHECK(c, ph__timer_use(c) != PH_USE_STAY);
+  if (!c->extra) return;
+  const ph_instance_data *instance = &c->extra->instance;
+  CHECK(c, !instance->step && instance->activity == PH_ACTIVITY_IDLE);
+  CHECK(c, !instance->end_cause && !instance->unread);
+  CHECK(c, !instance->signal_waits && !instance->rolls_back);
+  CHECK(c, !instance->is_asked && !instance->is_overdue);
+}
+
+static void check_saver(const ph_child *c, const ph_saver *s) {
+  CHECK(c, c->proc || (!s->merging && !s->replaced));
+  if (s->handle.state == PH_HANDLE_CLOSED) CHECK(c, !s->was_open && !s->gathers && !s->needed);
+}
+
 void ph__child_check_state(const ph_child *c) {
   bool needs_process = states[c->state].process == HAS_PROCESS;
   bool may_have_process = states[c->state].process != NO_PROCESS;
@@ -163,6 +182,8 @@ void ph__child_check_state(const ph_child *c) {
   CHECK(c, !is_armed || ph__timer_use(c) != PH_USE_NONE);
   CHECK(c, ph__timer_use(c) != PH_USE_READING || c->reads);
   CHECK(c, !c->report || c->state == PH_CH_FAILED);
+  if (!c->proc) check_no_instance(c);
+  if (ph__saver_of(c)) check_saver(c, ph__saver_of(c));
 }
 
 ph_list *ph__child_list(ph_hub *h, ph_child_state state) {

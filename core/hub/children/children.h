@@ -66,24 +66,37 @@ typedef enum ph_instance_stage {
   PH_INSTANCE_COMMITS_END /* the child ends whatever follows, and its replies wait for that */
 } ph_instance_stage;
 
-typedef struct ph_extra { /* what only those have that have failed, move, have a role, or are being
-                             stopped */
+/* Each field of a child has one scope, and the function that ends the scope resets the field.
+ * Checked builds assert that in ph__child_check_state. doc/dev/architecture.md has the table. */
+
+/* Data of the child's current process. child_exit zeroes it. */
+typedef struct ph_instance_data {
+  ph_bytes *step;        /* the name of the step of PH_ACTIVITY_STEP; may be NULL */
+  uint64_t end_cause;    /* of the end that the instance has announced; 0: nobody has asked */
+  uint32_t unread;       /* the length of its mailbox when last.c last checked it */
+  uint8_t activity;      /* ph_activity */
+  bool signal_waits : 1; /* the hub's exit signal follows when the running callback ends */
+  bool rolls_back : 1;   /* its exit will be a rollback, which does not count as a failure */
+  bool is_asked : 1;     /* it has been asked to stop */
+  bool is_overdue : 1;   /* its `shutdown` has passed during a step */
+} ph_instance_data;
+
+/* Data that only some children need: those that fail, move, save, have a role or are being stopped.
+ */
+typedef struct ph_extra {
   ph_child *child;
-  ph_timer timer;      /* for timer_use; not armed if that has no time limit */
-  ph_timer sleep;      /* sleep.c: the end of its idle time, or its alarm */
+  ph_timer timer; /* for timer_use; not armed if that has no time limit */
+  ph_timer sleep; /* sleep.c: the end of its idle time, or its alarm */
+  uint64_t slept; /* the serial of the last process that the hub has replaced here */
+  ph_instance_data instance;
   uint64_t started_at; /* after a failure */
   uint64_t window_at;
-  uint32_t restarts, backoffs; /* restarts: since window_at */
-  uint32_t failures;           /* of its start function, since it was last passed over */
-  bool restore_failed;         /* the last instance could not take over the saved state */
-  bool needs_other_code;       /* ... or a fork, because of its version: another node is to try */
-  uint8_t timer_use;           /* ph_timer_use */
-  /* once.c */
-  bool signal_waits, rolls_back, is_asked;
-  bool is_overdue;            /* its `shutdown` has passed during a step */
-  uint8_t activity;           /* ph_activity */
-  ph_bytes *step;             /* the name of the step of PH_ACTIVITY_STEP; may be NULL */
-  uint64_t end_cause;         /* of the end that its instance has announced; 0: nobody has asked */
+  uint8_t restarts; /* since window_at */
+  uint8_t backoffs;
+  uint8_t failures;           /* of its start function, since it was last passed over */
+  bool restore_failed;        /* the last instance could not take over the saved state */
+  bool needs_other_code;      /* ... or a fork, because of its version: another node is to try */
+  uint8_t timer_use;          /* ph_timer_use */
   ph_bytes *reason;           /* of the failure after which it waits, until it runs again */
   struct ph_move *move;       /* NULL: it does not move with its state */
   struct ph_role *role;       /* NULL: it has none */
@@ -97,26 +110,29 @@ typedef struct ph_child { /* its row has a fact of hub->self */
   ph_row *row;
   ph_list to_tell; /* in hub->members.facts_to_tell until the flush: its fact has changed */
   ph_list list;    /* in the one of its state: see ph__child_becomes */
-  ph_spec *spec;
+  ph_spec *spec;   /* never changes while the child has a process */
   ph_proc *proc;
-  union {
+  union {           /* set when the state begins */
     uint64_t token; /* STARTING */
     uint64_t flush; /* HOLDING: until all members have this one */
-    uint64_t slept; /* ASLEEP: the serial of its last process here */
-    uint64_t left;  /* while it reads: the messages that it had when last.c last looked */
   };
   ph_extra *extra; /* NULL: none */
   uint32_t placed; /* Of the view in which its place was last chosen: see consistent_hashing.c. */
-  uint8_t state;
-  uint8_t then : 3;   /* ph_child_then */
-  uint8_t stage : 3;  /* ph_instance_stage */
+
+  /* Scope: the state */
+  uint8_t state;    /* ph_child_state */
+  uint8_t then : 3; /* ph_child_then */
+  bool report : 1;  /* FAILED: its requester is to be told */
+
+  /* Scope: the instance */
+  uint8_t stage : 3; /* ph_instance_stage */
+  bool reads : 1;    /* it has yet to come to a mark in its mailbox (last.c) */
+  bool stuck : 1;    /* it has taken too long for that: nobody waits for it again */
+
   bool ran : 1;       /* it has run here, and nowhere else since */
-  bool report : 1;    /* FAILED: its requester is to be told */
   bool fresh : 1;     /* it has come here since the hub last looked at all children */
-  bool reads : 1;     /* it has yet to come to a mark in its mailbox (last.c), */
-  bool stuck : 1;     /* ... or has taken too long: nobody waits for it again */
   bool served : 1;    /* its last process had read messages that need their child */
-  bool blank : 1;     /* its process is to take a state over, and has yet to do so */
+  bool blank : 1;     /* its process lacks the child's state: that is yet to come, or is newer */
   bool urged : 1;     /* it moves though its process asks to stay (stay.c) */
   bool announced : 1; /* hooks have heard that it is about to start here */
   bool wanted : 1;    /* it is to have a process, although its register may have a sleep mark */
@@ -312,7 +328,7 @@ uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
 /* Stores that a sleeper with idempotency keys cannot start, so that its keys do not age. */
 void ph__once_note_failed_start(ph_child *c);
 void ph__once_runs(ph_hub *h, ph_child *c); /* its first message makes it read its journal */
-bool ph__once_exited(ph_child *c);          /* True if the instance has announced a rollback. */
+void ph__once_exited(const ph_child *c);    /* returns unread calls, or logs an interrupted step */
 bool ph__once_delays_signal(ph_child *c);   /* True: ph__child_signal is called again later. */
 bool ph__once_is_busy(const ph_child *c);   /* in a callback */
 bool ph__once_is_suspended(const ph_child *c);
@@ -322,8 +338,7 @@ bool ph__once_waits_for_step(ph_hub *h, ph_child *c);
 int ph__once_pass_on(ph_hub *h, ph_child *c) PH_MUST_CHECK;
 struct ph_handle;
 void ph__once_report_removal(
-    struct ph_handle *handle); /* The open register goes without its child. */
-uint64_t ph__once_end_cause(const ph_child *c);
+    struct ph_handle *handle);             /* The open register goes without its child. */
 bool ph__once_must_ask(const ph_child *c); /* True if a stop must not simply delete its state. */
 void ph__once_ask_to_stop(ph_hub *h, ph_child *c, uint64_t cause); /* once for each instance */
 

@@ -28,11 +28,12 @@ static uint64_t patience(const ph_child *c) {
 
 /* false: it has read all, takes no messages, or there is no memory for the mark */
 static bool mark(ph_hub *h, ph_child *c) {
-  ph_msg *m = !c->stuck && has_mail(c) ? ph_msg_bytes(h->sys, PH_C_MARK, NULL, 0) : NULL;
+  if (c->stuck || !has_mail(c) || !ph__child_extra(c)) return false;
+  ph_msg *m = ph_msg_bytes(h->sys, PH_C_MARK, NULL, 0);
   if (!m) return false;
   ph_deliver(c->proc, m);
   c->reads = true;
-  c->left = c->proc->mailbox.count;
+  c->extra->instance.unread = (uint32_t)c->proc->mailbox.count;
   h->children.reading++;
   ph__child_allow_time(c, patience(c));
   return c->reads;
@@ -50,13 +51,13 @@ void ph__child_read(ph_child *c, bool all) {
 }
 
 void ph__child_looks(ph_child *c) {
-  uint64_t left = c->proc->mailbox.count;
-  if (left == c->left || !ph__leave_left(c->hub)) {
+  uint32_t unread = (uint32_t)c->proc->mailbox.count;
+  if (unread == c->extra->instance.unread || !ph__leave_left(c->hub)) {
     c->stuck = true;
     ph__child_read(c, false);
     return;
   }
-  c->left = left;
+  c->extra->instance.unread = unread;
   ph__child_allow_time(c, patience(c));
 }
 

@@ -135,7 +135,7 @@ ph_key ph_child_record(const ph_child *c, ph_key key) {
 void ph_child_announce_end(ph_child *c, uint64_t cause) {
   if (ph__is_about_to_end(c)) return;
   ph__instance_commits_end(c);
-  c->extra->end_cause = cause;
+  c->extra->instance.end_cause = cause;
 }
 
 uint64_t ph_child_set_successor(ph_child *c, const ph_op *op) {
@@ -199,7 +199,7 @@ uint64_t ph_child_opening(ph_child *c) {
 }
 
 void ph_child_expect_rollback(ph_child *c) {
-  c->extra->rolls_back = true;
+  c->extra->instance.rolls_back = true;
   c->proc->served = true; /* waiting messages must not count this instance as a failed one */
 }
 
@@ -208,7 +208,7 @@ void ph_child_expect_rollback(ph_child *c) {
 enum { STEP_POLL_MS = 250 }; /* so that a leave which begins meanwhile sets its own limit */
 
 static ph_activity activity_of(const ph_child *c) {
-  return c->extra ? (ph_activity)c->extra->activity : PH_ACTIVITY_IDLE;
+  return c->extra ? (ph_activity)c->extra->instance.activity : PH_ACTIVITY_IDLE;
 }
 
 bool ph__once_is_busy(const ph_child *c) {
@@ -220,8 +220,8 @@ bool ph__once_is_suspended(const ph_child *c) {
 }
 
 static void forget_step(const ph_child *c) {
-  ph_bytes_unref(c->hub->env, c->extra->step);
-  c->extra->step = NULL;
+  ph_bytes_unref(c->hub->env, c->extra->instance.step);
+  c->extra->instance.step = NULL;
 }
 
 static void wait_at_most(ph_child *c, uint64_t ms) {
@@ -231,18 +231,19 @@ static void wait_at_most(ph_child *c, uint64_t ms) {
 }
 
 void ph_child_set_activity(ph_child *c, ph_activity activity) {
-  ph_extra *t = c->extra;
+  ph_instance_data *instance = &c->extra->instance;
   PH_ASSERT(activity != PH_ACTIVITY_STEP);
-  if (t->activity == PH_ACTIVITY_STEP) {
+  if (instance->activity == PH_ACTIVITY_STEP) {
     forget_step(c);
     /* The rest of the callback gets the usual time. */
-    if (t->is_overdue && (c->reads || c->state == PH_CH_STOPPING))
+    if (instance->is_overdue && (c->reads || c->state == PH_CH_STOPPING))
       wait_at_most(c, c->spec->shutdown);
   }
-  t->activity = (uint8_t)activity;
+  instance->activity = (uint8_t)activity;
   if (activity == PH_ACTIVITY_CALLBACK) return;
-  bool is_suspended = activity == PH_ACTIVITY_SUSPENDED, signals = t->signal_waits || is_suspended;
-  t->signal_waits = false;
+  bool is_suspended = activity == PH_ACTIVITY_SUSPENDED;
+  bool signals = instance->signal_waits || is_suspended;
+  instance->signal_waits = false;
   if (is_suspended && c->reads)
     ph__child_read(c, false);
   else if (signals && c->state == PH_CH_STOPPING)
@@ -250,16 +251,16 @@ void ph_child_set_activity(ph_child *c, ph_activity activity) {
 }
 
 bool ph_child_begin_step(ph_child *c, ph_key name) {
-  ph_extra *t = c->extra;
+  ph_instance_data *instance = &c->extra->instance;
   bool is_ending = c->state == PH_CH_STOPPING || c->hub->self.leaving;
-  if (is_ending && (t->is_overdue || c->stuck)) {
+  if (is_ending && (instance->is_overdue || c->stuck)) {
     ph_child_set_activity(c, PH_ACTIVITY_SUSPENDED);
     return false;
   }
   forget_step(c);
-  t->step = ph_bytes_new(c->hub->env, name.p, name.n);
-  t->activity = PH_ACTIVITY_STEP;
-  t->is_overdue = false;
+  instance->step = ph_bytes_new(c->hub->env, name.p, name.n);
+  instance->activity = PH_ACTIVITY_STEP;
+  instance->is_overdue = false;
   return true;
 }
 
@@ -268,7 +269,7 @@ bool ph__once_waits_for_step(ph_hub *h, ph_child *c) {
   if (activity_of(c) != PH_ACTIVITY_STEP || ph__is_over(c)) return false;
   if (!ph_child_has_register(c) || ph__partitioned(&h->self)) return false;
   if (h->self.leaving ? ph__leave_left(h) == 0 : !ph__moves_on(c)) return false;
-  c->extra->is_overdue = true;
+  c->extra->instance.is_overdue = true;
   wait_at_most(c, STEP_POLL_MS);
   return true;
 }
@@ -276,12 +277,12 @@ bool ph__once_waits_for_step(ph_hub *h, ph_child *c) {
 bool ph__once_delays_signal(ph_child *c) {
   if (!ph__once_is_busy(c) || c->proc->trap_exit) return false;
   if (c->stuck) return false; /* the last node has waited for it already */
-  return c->extra->signal_waits = true;
+  return c->extra->instance.signal_waits = true;
 }
 
 static void log_cut_step(const ph_child *c) {
   const ph_hub *h = c->hub;
-  const ph_bytes *step = c->extra->step;
+  const ph_bytes *step = c->extra->instance.step;
   bool is_named = step && step->len > 0, is_late = h->self.leaving && ph__leave_left(h) == 0;
   ph_logf(h->env, PH_LOG_WARN,
           "hub %s: child %.*s is stopped during %s%.*s, which will run again%s", h->id,
@@ -309,22 +310,11 @@ static void return_unread_calls(const ph_proc *p) {
       ph_refuse(p->sys, m->ref, PH_ENOPROC, ph_reason_get(p->sys, PH_REASON_NOPROC));
 }
 
-bool ph__once_exited(ph_child *c) {
-  ph_extra *t = c->extra;
-  if (!t) return false;
-  bool rolls_back = t->rolls_back;
-  if (rolls_back)
+void ph__once_exited(const ph_child *c) {
+  if (c->extra && c->extra->instance.rolls_back)
     return_unread_calls(c->proc);
-  else if (t->activity == PH_ACTIVITY_STEP && c->state == PH_CH_STOPPING)
+  else if (activity_of(c) == PH_ACTIVITY_STEP && c->state == PH_CH_STOPPING)
     log_cut_step(c);
-  forget_step(c);
-  t->activity = PH_ACTIVITY_IDLE;
-  t->signal_waits = t->is_overdue = t->rolls_back = t->is_asked = false;
-  return rolls_back;
-}
-
-uint64_t ph__once_end_cause(const ph_child *c) {
-  return c->extra && c->extra->end_cause ? c->extra->end_cause : PH_CAUSE_UNASKED;
 }
 
 bool ph__once_must_ask(const ph_child *c) {
@@ -339,12 +329,12 @@ bool ph__once_must_ask(const ph_child *c) {
 /* The message is a STOP whose value is the cause. */
 void ph__once_ask_to_stop(ph_hub *h, ph_child *c, uint64_t cause) {
   if (c->state == PH_CH_ASLEEP) ph__child_wanted(c);
-  if (c->state != PH_CH_RUNNING || c->extra->is_asked) return;
+  if (c->state != PH_CH_RUNNING || c->extra->instance.is_asked) return;
   ph_buf b;
   ph_buf_init(&b, h->env);
   ph_w_int(&b, (int64_t)cause);
   ph_msg *m = b.oom ? NULL : ph_msg_bytes(h->sys, PH_C_STOP, ph_buf_at(&b), ph_buf_size(&b));
   ph_buf_deinit(&b);
-  c->extra->is_asked = m != NULL;
+  c->extra->instance.is_asked = m != NULL;
   m ? ph_deliver(c->proc, m) : ph__oom(h);
 }

@@ -163,7 +163,7 @@ static void unload(ph_hub *h, ph_child *c) {
   const ph_row *r = c->row;
   ph_handle *handle = &ph__saver_of(c)->handle;
   if (!handle->backend->unload || !ph__handle_is_committed(handle)) return;
-  if (ph__mail_is_expected(h, c->slept) || ph__pending_find(h, r->id, r->id_len)) return;
+  if (ph__mail_is_expected(h, c->extra->slept) || ph__pending_find(h, r->id, r->id_len)) return;
   handle->backend->unload(handle);
 }
 
