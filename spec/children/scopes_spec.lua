@@ -127,3 +127,48 @@ describe("an instance that is being replaced", function()
     assert.equal(100, sum)
   end)
 end)
+
+describe("the count of a child's failures", function()
+  -- Returns the seconds for which the child is down after each of three late failures.
+  local function fail_now_and_then(sleep_after, pause_ms, failure)
+    local server = package.loaded.server
+    local process = phub.process
+    assert(phub.call("h", server.spec { durable = true, sleep_after = sleep_after }, { "add", 1 }))
+    for _ = 1, 5 do server.ask "crash" end
+    local waits = {}
+    for i = 1, 3 do
+      assert(server.ask("add", 1))
+      process.sleep(pause_ms)
+      if failure == "crash" then
+        assert(select(2, server.ask "crash").code == "exit")
+      else
+        server.refuses = true
+        process.spawn(function()
+          process.sleep(100)
+          server.refuses = false
+        end)
+      end
+      local began = process.now()
+      assert(server.ask("add", 1))
+      waits[i] = math.floor((process.now() - began) / 1000)
+    end
+    return waits
+  end
+
+  for _, sleep_after in ipairs { 2000, 60000 } do
+    it("ends with 30 s without a failure, also for a child that sleeps after " .. sleep_after .. " ms", function()
+      local cluster <close> = new_cluster(1)
+      assert.same({ 0, 0, 0 }, cluster[1]:run(fail_now_and_then, sleep_after, 300000, "crash"))
+    end)
+  end
+
+  it("ends likewise before a failed start", function()
+    local cluster <close> = new_cluster(1)
+    assert.same({ 1, 1, 1 }, cluster[1]:run(fail_now_and_then, 2000, 300000, "start"))
+  end)
+
+  it("goes on while failures are less than 30 s apart", function()
+    local cluster <close> = new_cluster(1)
+    assert.same({ 4, 8, 16 }, cluster[1]:run(fail_now_and_then, 2000, 20000, "crash"))
+  end)
+end)

@@ -1,9 +1,8 @@
 /* Local children: queued, started by the host, watched, restarted, stopped. The states and their
  * transitions are in child_state.c.
  *
- * A child that ran and fails is restarted at once, QUICK times in QUICK_MS. Then it waits before
- * each start, 1 s doubling to 30 s, until it has once run for longer than 30 s. So does one whose
- * restart would exceed the supervisor's budget (dsup_max_restarts in dsup_max_seconds).
+ * A child that fails too often waits before it starts again (failures.c). So does one whose restart
+ * would exceed the supervisor's budget (dsup_max_restarts in dsup_max_seconds).
  *
  * A child that should run and cannot be started here is passed over: another node tries. */
 #include <stdio.h>
@@ -15,10 +14,7 @@
 #include "hub/once.h"
 
 enum {
-  QUICK = 3,
-  QUICK_MS = 5000,
-  BACKOFF_MS = 1000,
-  BACKOFF_MAX_MS = 30000,
+  DEFERRAL_MS = 1000,
   VERDICT_MS = 500,
   GIVE_WAY_MS = 3000, /* after a child's end, for the other nodes of its moves */
   TRIES = 3           /* of a child that has run here last, before it is passed over */
@@ -220,13 +216,11 @@ static void back_off(ph_child *c, ph_timer_use use, uint64_t ms) {
 }
 
 void ph__child_waits(ph_child *c) {
-  ph_extra *t = ph__child_extra(c);
-  back_off(c, PH_USE_BACKOFF,
-           t ? ph_backoff(BACKOFF_MS, t->backoffs++, BACKOFF_MAX_MS) : BACKOFF_MAX_MS);
+  back_off(c, PH_USE_BACKOFF, ph__failures_next_delay(c));
 }
 
 void ph__child_defers(ph_child *c) {
-  back_off(c, PH_USE_DEFERRAL, BACKOFF_MS);
+  back_off(c, PH_USE_DEFERRAL, DEFERRAL_MS);
 }
 
 void ph__child_end_deferral(ph_child *c) {
@@ -248,7 +242,7 @@ void ph__child_hurry(ph_hub *h, ph_child *c) {
 static void begin_again(ph_child *c, const ph_fact *pass) {
   ph_extra *t = ph__child_extra(c);
   c->ran = pass->ran;
-  if (t) t->backoffs = pass->serial < 5 ? (uint32_t)pass->serial : 5;
+  if (t) t->backoffs = pass->serial < 5 ? (uint8_t)pass->serial : 5;
   if (t) t->reason = ph_bytes_ref(ph__pass_of(pass)->reason);
   if (t) t->restore_failed = ph__pass_of(pass)->restore_failed;
   ph__child_waits(c);
@@ -319,7 +313,6 @@ void ph__child_runs(ph_hub *h, ph_child *c) {
   c->ran = true;
   c->blank = false;
   if (c->extra) {
-    c->extra->started_at = ph_now(h->env);
     c->extra->failures = 0;
     c->extra->restore_failed = c->extra->needs_other_code = false;
     ph_bytes_unref(h->env, c->extra->reason);
@@ -540,20 +533,7 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
 
 /* ---- Ends */
 
-/* within the budget of the child? */
-static bool is_quick(ph_child *c, uint64_t now) {
-  ph_extra *t = ph__child_extra(c);
-  if (!t) return true; /* no memory to count with */
-  if (now - t->started_at > PH_MS(BACKOFF_MAX_MS)) t->backoffs = 0;
-  if (t->backoffs) return false;
-  if (now - t->window_at > PH_MS(QUICK_MS)) {
-    t->window_at = now;
-    t->restarts = 0;
-  }
-  return ++t->restarts <= QUICK;
-}
-
-/* within that of the supervisor? */
+/* Counts a restart. True if it is within the supervisor's budget. */
 static bool in_budget(ph_hub *h, uint64_t now) {
   if (now - h->children.window_at > PH_MS(h->cfg.max_seconds * 1000)) {
     h->children.window_at = now;
@@ -593,7 +573,7 @@ static void restart(ph_hub *h, ph_child *c, ph_bytes *reason, bool rolls_back) {
     ph__child_again(c);
   } else if (h->cfg.restart_all) {
     in_budget(h, now) ? ph__child_again(c) : restart_all(h, c);
-  } else if (is_quick(c, now) && in_budget(h, now)) {
+  } else if (ph__failures_count_crash(c) && in_budget(h, now)) {
     ph__child_again(c);
   } else {
     log_repeated_end(h, c, reason);

@@ -213,6 +213,7 @@ void ph__child_becomes(ph_child *c, ph_child_state state) {
   h->children.asleep += state == PH_CH_ASLEEP;
   h->children.waiting += ph__has_failed(c);
   c->report = false;
+  if (state == PH_CH_RUNNING || state == PH_CH_ASLEEP) ph__failures_pause(c);
   if (!permits_timer(c, ph__timer_use(c))) ph__child_stop_timer(c);
   if (is_parked_by_process(from, state)) return;
   ph_list_remove(&c->list);

@@ -1,13 +1,14 @@
 /* Children on this node.
  *
  * child_state.c: the states of a child. child.c: one child's life: queued, started by the host,
- * watched, restarted, stopped. ending.c: whether an exit ends it for good. queue.c: which of the
- * queued ones begin next. durable.c: durable ones begin with their last state. unattended.c:
- * registers without a child. sleep.c: idle ones sleep. once.c: those with exactly_once. stay.c: its
- * process puts a move off. pin.c: it moves to a node of the user's choice. mail_barrier.c: how it
- * leaves this node, once its unread messages are back with their senders. last.c: how all of them
- * end with the last node. handover.h: how its state goes with it. roles.h: which of several
- * instances is the active one. */
+ * watched, restarted, stopped. failures.c: the delay after failures. linger.h: whether a child must
+ * commit before it goes. ending.c: whether an exit ends it for good. queue.c: which of the queued
+ * ones begin next. durable.c: durable ones begin with their last state. unattended.c: registers
+ * without a child. sleep.c: idle ones sleep. once.c: those with exactly_once. stay.c: its process
+ * puts a move off. pin.c: it moves to a node of the user's choice. mail_barrier.c: how it leaves
+ * this node, once its unread messages are back with their senders. last.c: how all of them end with
+ * the last node. handover.h: how its state goes with it. roles.h: which of several instances is the
+ * active one. */
 #ifndef PH_HUB_CHILD_H
 #define PH_HUB_CHILD_H
 
@@ -89,10 +90,12 @@ typedef struct ph_extra {
   ph_timer sleep; /* sleep.c: the end of its idle time, or its alarm */
   uint64_t slept; /* the serial of the last process that the hub has replaced here */
   ph_instance_data instance;
-  uint64_t started_at; /* after a failure */
-  uint64_t window_at;
-  uint8_t restarts; /* since window_at */
-  uint8_t backoffs;
+  /* Scope: a series of failures (failures.c) */
+  uint64_t series_ends_at; /* unless the child fails before, ns; 0: it has not recovered yet */
+  uint64_t window_at;      /* of the quick restarts, ns */
+  uint8_t restarts;        /* since window_at */
+  uint8_t backoffs;        /* the number of delayed starts in the series */
+
   uint8_t failures;           /* of its start function, since it was last passed over */
   bool restore_failed;        /* the last instance could not take over the saved state */
   bool needs_other_code;      /* ... or a fork, because of its version: another node is to try */
@@ -237,6 +240,14 @@ extern const ph_behaviour ph__hub_behaviour;
 void ph__child_signal(ph_hub *h, ph_child *c); /* STOPPING: its process is to end */
 /* Gives a process that reads or stops so much time. Without memory, it stops reading at once. */
 void ph__child_allow_time(ph_child *c, uint64_t ms);
+
+/* ---- failures.c */
+void ph__failures_pause(ph_child *c); /* The child runs or sleeps. */
+void ph__failures_end(ph_child *c);   /* Earlier failures count no more. */
+/* Counts a crash. True if the child may restart without a delay. */
+bool ph__failures_count_crash(ph_child *c);
+uint64_t
+ph__failures_next_delay(ph_child *c); /* Counts a delayed start, and returns its delay in ms. */
 
 /* ---- ending.c */
 void ph__instance_started(ph_child *c); /* its start function has answered, or has failed */

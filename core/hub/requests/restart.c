@@ -49,7 +49,7 @@ int ph__restart_check(ph_hub *h, const ph_row *r) {
 void ph__restart_here(ph_hub *h, ph_child *c, ph_restart_manner manner) {
   ph_fact *pass = ph__pass_find(c->row, &h->self);
   if (pass) ph__own_pass_over(h, pass); /* earlier failures count no more */
-  if (c->extra) c->extra->backoffs = c->extra->restarts = 0;
+  ph__failures_end(c);
   c->wanted = true;
   if (c->state == PH_CH_RUNNING) { /* the instance keeps its spec until it has exited */
     ph__child_restart(h, c, manner);
