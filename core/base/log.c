@@ -14,6 +14,7 @@
 #include "base/env.h"
 #include "base/text.h"
 
+enum { NODE_SIZE = 256 };
 enum { RECENT = 8, PATIENCE_MS = 100, ESCAPED = 6 }; /* bytes that one may need in JSON */
 
 /* A line written less than a second ago; the same line is counted instead of written again. */
@@ -37,6 +38,7 @@ static struct {
   unsigned missing;     /* lines since stderr last took one */
   _Atomic uint64_t due; /* when repeats are to be told that no later line has told; 0: none are */
   atomic_bool json;
+  char node[NODE_SIZE];   /* see ph_log_sign; "": lines are not signed */
   kept last[PH_LOG_KEPT]; /* line n is at n % PH_LOG_KEPT */
   uint64_t count;
   _Atomic uint64_t levels[PH_LOG_DEBUG + 1]; /* lines of each */
@@ -49,6 +51,13 @@ static struct {
 
 void ph_log_json(bool on) {
   atomic_store(&all.json, on);
+}
+
+void ph_log_sign(const char *node) {
+  pthread_mutex_lock(&all.mutex);
+  snprintf(all.node, sizeof all.node, "%s", node);
+  ph_blank_controls(all.node);
+  pthread_mutex_unlock(&all.mutex);
 }
 
 void ph_log_stamp(uint64_t wall, char out[PH_LOG_STAMP]) {
@@ -78,22 +87,25 @@ static size_t escape(const char *text, char *out) {
   return (size_t)(o - out);
 }
 
-enum { WRITTEN = ESCAPED * PH_LOG_TEXT + 128 };
+enum { SIGNATURE = ESCAPED * NODE_SIZE + 16, WRITTEN = ESCAPED * PH_LOG_TEXT + SIGNATURE + 128 };
 
 static size_t format(const ph_log_line *l, char out[WRITTEN]) {
   static const char *const levels[] = {"error", "warn", "info", "debug"};
-  char stamp[PH_LOG_STAMP], times[48] = "";
+  char stamp[PH_LOG_STAMP], times[48] = "", signature[SIGNATURE] = "";
   int n;
   ph_log_stamp(l->wall, stamp);
   if (atomic_load(&all.json)) {
-    char text[ESCAPED * PH_LOG_TEXT];
+    char text[ESCAPED * PH_LOG_TEXT], node[ESCAPED * NODE_SIZE];
     (void)escape(l->text, text);
+    if (escape(all.node, node)) snprintf(signature, sizeof signature, ",\"node\":\"%s\"", node);
     if (l->repeats) snprintf(times, sizeof times, ",\"repeated\":%u", l->repeats);
-    n = snprintf(out, WRITTEN, "{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"%s\"%s}\n", stamp,
-                 levels[l->level], text, times);
+    n = snprintf(out, WRITTEN, "{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"%s\"%s%s}\n", stamp,
+                 levels[l->level], text, times, signature);
   } else {
     if (l->repeats) snprintf(times, sizeof times, " (repeated %u times)", l->repeats);
-    n = snprintf(out, WRITTEN, "%s phub %s: %s%s\n", stamp, levels[l->level], l->text, times);
+    if (all.node[0]) snprintf(signature, sizeof signature, " [logged by %s]", all.node);
+    n = snprintf(out, WRITTEN, "%s phub %s: %s%s%s\n", stamp, levels[l->level], l->text, times,
+                 signature);
   }
   return (size_t)n;
 }

@@ -29,6 +29,8 @@ void ph_log_rest(uint64_t now);
 uint64_t ph_log_due(void); /* when ph_log_rest has something to write, ns; PH_NEVER */
 
 void ph_log_json(bool on); /* lines on stderr are JSON objects, not text */
+/* Lines on stderr name this node from now on, because several nodes write there. */
+void ph_log_sign(const char *node);
 
 /* Copies the first line after that number that is still kept. False: there is none. */
 bool ph_log_next(uint64_t after, ph_log_line *out);

@@ -37,6 +37,13 @@ static int log_tag_with(lua_State *L) {
   return 0;
 }
 
+/* log_sign(node): see ph_log_sign */
+static int log_sign(lua_State *L) {
+  const char *node = luaL_checkstring(L, 1);
+  if (!lph_get(L)->simulated) ph_log_sign(node);
+  return 0;
+}
+
 /* log_text(text): as it would appear in a line of the log */
 static int log_text(lua_State *L) {
   char line[PH_LOG_TEXT];
@@ -115,10 +122,10 @@ static int log_to(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg functions[] = {{"log", core_log},      {"log_next", log_next},
-                                     {"log_last", log_last}, {"log_read", log_read},
-                                     {"log_to", log_to},     {"log_tag_with", log_tag_with},
-                                     {"log_text", log_text}, {NULL, NULL}};
+static const luaL_Reg functions[] = {
+    {"log", core_log},      {"log_next", log_next}, {"log_last", log_last},
+    {"log_read", log_read}, {"log_to", log_to},     {"log_tag_with", log_tag_with},
+    {"log_text", log_text}, {"log_sign", log_sign}, {NULL, NULL}};
 
 void lph_open_log(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);

@@ -52,6 +52,8 @@ end
 local function run_one(given, program)
   local secrets, problem = settings.read()
   if not secrets then return command.misused(problem) end
+  local shares_log = os.getenv "PHUB_NODE_NUMBER" ~= nil
+  if shares_log then require "phub.core".log_sign(name_of(given)) end
   local ok, err = require "phub".node.start {
     name = name_of(given), listen = given.listen, advertise = given.advertise, join = given.join,
     cookie = secrets.cookie, tls = secrets.tls, heartbeat_timeout = tonumber(given[TIMEOUT]),

@@ -5,6 +5,7 @@ local phub = require "phub"
 
 local RESTARTS, SECONDS = 5, 30
 local DEATHS = { exited = "node %s exited with code %s", killed = "node %s was killed by signal %s" }
+local GRACEFUL_CODES = { [130] = true, [143] = true } -- of a node that has left after SIGINT or SIGTERM
 
 -- A node that crashes, or that the kernel kills for lack of memory, cannot log that itself.
 ---@param name string
@@ -13,7 +14,9 @@ local function log_death(name, pid)
   phub.process.monitor(pid)
   local reason = phub.process.receive()[4]
   local format = type(reason) == "table" and DEATHS[reason[1]]
-  if format then core.log("warn", format:format(name, reason[2])) end
+  if not format then return end
+  local has_left = reason[1] == "exited" and GRACEFUL_CODES[reason[2]]
+  core.log(has_left and "info" or "warn", format:format(name, reason[2]))
 end
 
 ---@param options phub.os_process.options
