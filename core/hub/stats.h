@@ -73,6 +73,8 @@ const ph_nodeent *ph_hub_next_outdated(ph_hub *h, const ph_nodeent *prev);
 uint32_t ph_hub_founders_needed(const ph_hub *h);
 /* How many members this node must reach, itself included; 0: it needs no quorum. */
 size_t ph_hub_quorum(const ph_hub *h);
+/* True if the hub has no quorum because too few of the nodes that count for it are in view. */
+bool ph_hub_lacks_nodes(ph_hub *h, size_t *present, size_t *needed);
 bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member); /* by its program or an operator */
 /* While this node takes no children because it keeps dropping out: what it loses. Else NULL. */
 const char *ph_hub_keeps_losing(const ph_hub *h);

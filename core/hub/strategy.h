@@ -59,6 +59,10 @@ typedef struct ph_synchronization { /* how others learn what should run */
   int (*receive)(void *self, ph_hub *h, const ph_nodeent *from, ph_reader *r);
 } ph_synchronization;
 
+typedef struct ph_headcount { /* of the nodes that count for a quorum, with this one */
+  size_t present, needed;
+} ph_headcount;
+
 typedef struct ph_partition_tolerance { /* what a hub may do while nodes are out of view */
   ph_strategy is;
   /* host: This node has come into the view, or was lost: is the hub partitioned no longer, or from
@@ -80,6 +84,7 @@ typedef struct ph_partition_tolerance { /* what a hub may do while nodes are out
   void (*again)(void *self, ph_hub *h, ph_member *m);
   bool (*must_stay)(void *self, ph_hub *h); /* this hub leaves, has no child any more, and waits */
   size_t (*quorum)(void *self); /* how many nodes it needs at least; NULL: it is no quorum */
+  ph_headcount (*count)(void *self, ph_hub *h);            /* for operators */
   int (*reset)(void *self, ph_hub *h, uint64_t size);      /* see ph_hub_votes_reset */
   void (*forget)(void *self, ph_hub *h, ph_key name);      /* see ph_node_forget */
   bool (*expects_vote)(const void *self, const ph_hub *h); /* This node has yet to get its vote. */

@@ -1,4 +1,5 @@
 -- A lost quorum is a warning, unless the whole cluster is being stopped.
+local command = require "spec.support.simulated_command"
 local phub = require "phub"
 local testing = require "phub.testing"
 
@@ -41,4 +42,36 @@ describe("the loss of a quorum", function()
       cluster[1]:stop()
     end))
   end)
+end)
+
+describe("a quorum that is never reached", function()
+  local function start(name, options, nodes)
+    return testing.cluster { nodes = nodes, setup = function()
+      local quorum = phub.strategy.partition_tolerance[name](options)
+      assert(phub.start_link { hub_id = "h", partition_tolerance_strategy = quorum })
+    end }
+  end
+
+  for name, options in pairs {
+    static_quorum = { quorum_size = 3, startup_confirm = true },
+    majority_quorum = { initial_cluster_size = 5 },
+  } do
+    it(name .. " warns, and says how many nodes it has and needs", function()
+      local cluster <close> = start(name, options, 2)
+      cluster:sleep(20000)
+      assert.not_matches("warn[^\n]*quorum", cluster:log())
+      cluster:sleep(15000)
+      assert.matches("warn[^\n]*no quorum[^\n]*has 2 of the 3 nodes", cluster:log())
+      local _, text = command(cluster[1], { "status" })
+      assert.matches("has no quorum, with 2 of the 3 nodes", text)
+    end)
+
+    it(name .. " does not warn if the last node is only late", function()
+      local cluster <close> = start(name, options, 2)
+      cluster:sleep(10000)
+      cluster:add()
+      cluster:sleep(60000)
+      assert.not_matches("warn[^\n]*quorum", cluster:log())
+    end)
+  end
 end)

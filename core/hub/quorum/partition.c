@@ -70,15 +70,33 @@ void ph_hub_deadline(ph_hub *h, void (*moved)(void *ctx, uint64_t at), void *ctx
   if (moved) ph__kick(h);
 }
 
-static void log_lack(const ph_hub *h, int level) {
-  ph_logf(h->env, level, "hub %s: there is no quorum, %s", h->id,
-          h->quorum.stopped_some ? "its children are stopped" : "no child may run here");
+bool ph_hub_lacks_nodes(ph_hub *h, size_t *present, size_t *needed) {
+  const ph_partition_tolerance *t = ph__partition_tolerance(h);
+  if (!t->count || !ph__partitioned(&h->self)) return false;
+  ph_headcount count = t->count(ph__self(h, PH_PARTITION_TOLERANCE), h);
+  *present = count.present;
+  *needed = count.needed;
+  return count.present < count.needed;
+}
+
+static void log_lack(ph_hub *h, int level) {
+  size_t present, needed;
+  if (h->quorum.stopped_some)
+    ph_logf(h->env, level, "hub %s: there is no quorum, its children are stopped", h->id);
+  else if (ph_hub_lacks_nodes(h, &present, &needed))
+    ph_logf(h->env, level,
+            "hub %s: there is no quorum, no child may run here: it has %zu of the %zu nodes that "
+            "it needs",
+            h->id, present, needed);
+  else
+    ph_logf(h->env, level, "hub %s: there is no quorum, no child may run here", h->id);
 }
 
 /* The nodes of a cluster that is stopped leave in turn, so the last ones lose their quorum just
- * before they are stopped themselves. After a graceful leave the warning therefore waits. */
+ * before they are stopped themselves. After a graceful leave the warning therefore waits. So does
+ * that of a hub without children, whose peers may still be starting. */
 static void log_quorum(ph_hub *h, bool may) {
-  enum { STOP_GRACE_MS = 5000 };
+  enum { STOP_GRACE_MS = 5000, START_GRACE_MS = 30000 };
   ph_quorum *q = &h->quorum;
   if (may) {
     ph_logf(h->env, q->has_warned ? PH_LOG_WARN : PH_LOG_INFO,
@@ -90,6 +108,7 @@ static void log_quorum(ph_hub *h, bool may) {
   bool follows_leave = q->left_at && ph_now(h->env) - q->left_at < PH_MS(STOP_GRACE_MS);
   q->has_warned = is_alarming && !follows_leave;
   if (is_alarming && follows_leave) q->warn_at = ph_due(h->env, STOP_GRACE_MS);
+  if (!q->stopped_some && !ph__observes(h)) q->warn_at = ph_due(h->env, START_GRACE_MS);
   log_lack(h, q->has_warned ? PH_LOG_WARN : PH_LOG_INFO);
 }
 

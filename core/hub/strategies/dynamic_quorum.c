@@ -3,7 +3,10 @@
  *
  * A node that has gone counts for threshold_time. While a hub is partitioned it forgets none, or
  * the smaller side of a long cut would run children in the end. Nodes that enter the view have to
- * count the same ones, so they are told. */
+ * count the same ones, so they are told.
+ *
+ * With forget_leavers, a hub that has a quorum forgets a member once that has completed its leave.
+ */
 #include <math.h>
 
 #include "hub/internal.h"
@@ -12,14 +15,16 @@
 enum { NAMES_MOST = 65536, HEARD_MOST = 16384 };
 
 typedef struct dynamic_quorum {
-  double quorum_size, threshold_time; /* the options */
-  ph_seen_list seen;                  /* `at`: since when one has been gone */
-  bool lacks;                         /* its last answer: there is no quorum */
+  double quorum_size, threshold_time, forget_leavers; /* the options */
+  ph_seen_list seen;                                  /* `at`: since when one has been gone */
+  bool lacks;                                         /* its last answer: there is no quorum */
+  bool is_last; /* with forget_leavers: no other node counts, once those that leave have gone */
 } dynamic_quorum;
 
 static const ph_option options[] = {
     {.name = "quorum_size", .type = PH_OPTION_NUMBER, .normal = NAN, .most = 100},
     {.name = "threshold_time", .type = PH_OPTION_NUMBER, .normal = 30, .most = HUGE_VAL},
+    {.name = "forget_leavers", .type = PH_OPTION_BOOLEAN},
     {.name = NULL},
 };
 
@@ -79,11 +84,19 @@ static int heard(void *self, ph_hub *h, ph_member *from, ph_reader *r) {
 
 /* ---- Counting */
 
+/* The member's hub has said goodbye. A leaver whose node goes down first may be cut off. */
+static bool has_completed_leave(const ph_member *m) {
+  return m->leaving && m->node->peer != 0;
+}
+
 static int node(void *self, ph_hub *h, ph_member *m, bool up) {
   dynamic_quorum *s = self;
   ph_seen *x = up && tell(s, h, m) ? NULL : ph__seen_node(h, &s->seen, m->node, up);
-  if (x) x->at = ph_now(h->env);
-  return up && !x ? PH_ENOMEM : 0;
+  if (!x) return up ? PH_ENOMEM : 0;
+  x->at = ph_now(h->env);
+  bool forgets = !up && s->forget_leavers != 0 && !s->lacks && has_completed_leave(m);
+  if (forgets) ph__seen_forget(h, &s->seen, x);
+  return 0;
 }
 
 static void again(void *self, ph_hub *h, ph_member *m) {
@@ -103,20 +116,34 @@ static size_t lost(dynamic_quorum *s, ph_hub *h) {
   return n;
 }
 
+static size_t count_staying(const ph_hub *h) {
+  size_t staying = !h->self.leaving;
+  PH_EACH(const ph_member, m, &h->members.all, all) staying += ph__runs_hub(m) && !m->leaving;
+  return staying;
+}
+
 static bool may_run(void *self, ph_hub *h) {
   dynamic_quorum *s = self;
   double here = (double)h->members.others + 1, all = here + (double)lost(s, h);
   bool had = !s->lacks;
+  s->is_last = s->forget_leavers != 0 && all == here && count_staying(h) <= 1;
   s->lacks = 100 * here < s->quorum_size * all;
   /* Others that have just forgotten a node must come to the same answer. */
   if (s->lacks && had && tell(s, h, NULL)) ph__oom(h);
   return !s->lacks;
 }
 
-/* The quorum follows the size of the cluster, and so does the roster, down to three members. */
+/* The quorum follows the size of the cluster, and so does the roster, down to three members.
+ * Only graceful leaves take it down to one. */
 static size_t quorum(void *self) {
-  (void)self;
-  return 2;
+  return ((const dynamic_quorum *)self)->is_last ? 1 : 2;
+}
+
+static ph_headcount count_nodes(void *self, ph_hub *h) {
+  dynamic_quorum *s = self;
+  size_t present = h->members.others + 1;
+  double all = (double)(present + lost(s, h));
+  return (ph_headcount){.present = present, .needed = (size_t)ceil(s->quorum_size * all / 100)};
 }
 
 /* A node that is gone for good cannot be on the other side of a partition. */
@@ -137,6 +164,7 @@ const ph_partition_tolerance ph__dynamic_quorum = {
            .heard = heard},
     .may_run = may_run,
     .quorum = quorum,
+    .count = count_nodes,
     .node = node,
     .again = again,
     .forget = forget,

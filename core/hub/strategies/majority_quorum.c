@@ -353,6 +353,14 @@ static size_t quorum(void *self) {
   return (size_t)ph__votes_needed(&((const majority_quorum *)self)->votes);
 }
 
+static ph_headcount count_voters(void *self, ph_hub *h) {
+  const majority_quorum *s = self;
+  ph_headcount count = {.present = counts(&s->leases, &h->self), .needed = quorum(self)};
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    count.present += m->phase == PH_INCLUDED && counts(&s->leases, m);
+  return count;
+}
+
 static bool expects_vote(const void *self, const ph_hub *h) {
   return !has_vote(self, &h->self) && has_room(self, &h->self);
 }
@@ -379,6 +387,7 @@ const ph_partition_tolerance ph__majority_quorum = {
     .leases = true,
     .may_run = may_run,
     .quorum = quorum,
+    .count = count_voters,
     .free_at = free_at,
     .node = node,
     .again = again,

@@ -64,6 +64,10 @@ static size_t quorum(void *self) {
   return (size_t)((const static_quorum *)self)->quorum_size;
 }
 
+static ph_headcount count(void *self, ph_hub *h) {
+  return (ph_headcount){.present = h->members.others + 1, .needed = quorum(self)};
+}
+
 const ph_partition_tolerance ph__static_quorum = {
     .is = {.name = "static_quorum",
            .version = 1,
@@ -74,6 +78,7 @@ const ph_partition_tolerance ph__static_quorum = {
     .leases = true,
     .may_run = may_run,
     .quorum = quorum,
+    .count = count,
     .enough = enough,
     .free_at = free_at,
     .node = node,

@@ -29,6 +29,7 @@ local metrics = {}
 ---@field nodes integer
 ---@field missing_nodes integer
 ---@field quorum integer  how many members this node must reach, itself included; 0: it needs no quorum
+---@field quorum_lack? { needed: integer, present: integer }  while too few nodes are in view for a quorum
 ---@field drained_nodes string[]
 ---@field drained boolean
 ---@field keeps_losing? string  what this node loses, while it takes no children because it keeps dropping out

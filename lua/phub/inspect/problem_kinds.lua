@@ -266,10 +266,13 @@ return {
   },
   {
     name = "no_quorum", severity = "critical",
-    advice = "Start the missing nodes, or repair the network.",
+    advice = "Start the missing nodes, or repair the network. If a node is gone for good, run `phub forget NODE`.",
     find = function(facts, report)
       local has_other_cause = facts.refused or facts.founding or has_lost_database(facts)
-      if facts.partitioned and not has_other_cause then report { text = "has no quorum" } end
+      if not facts.partitioned or has_other_cause then return end
+      local lack = facts.quorum_lack
+      if not lack then return report { text = "has no quorum" } end
+      report { text = ("has no quorum, with %d of the %d nodes that it needs"):format(lack.present, lack.needed) }
     end,
   },
   {

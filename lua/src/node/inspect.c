@@ -183,6 +183,15 @@ static void set_cluster(lua_State *L, ph_hub *h) {
   lua_setfield(L, -2, "founding");
 }
 
+static void set_quorum_lack(lua_State *L, ph_hub *h) {
+  size_t present, needed;
+  if (!ph_hub_lacks_nodes(h, &present, &needed)) return;
+  lua_createtable(L, 0, 2);
+  set(L, "needed", needed);
+  set(L, "present", present);
+  lua_setfield(L, -2, "quorum_lack");
+}
+
 static void set_zones(lua_State *L, ph_hub *h) {
   ph_zone_stats z;
   if (!ph_hub_zone_stats(h, &z)) return;
@@ -213,6 +222,7 @@ static int push_hub_stats(lua_State *L) {
   set_flag(L, "mismatched", ph_hub_state(h, NULL) != 0);
   set_members(L, h, ctx->sys->nodes[PH_SELF]);
   set_cluster(L, h);
+  set_quorum_lack(L, h);
   set_zones(L, h);
   set_stats(L, ph_hub_stats_of(h));
   return 1;
