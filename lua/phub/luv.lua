@@ -18,16 +18,39 @@ local queue_direct = core.queue_direct
 -- A handle is a table with luv's own and its state, so that what each call needs stays together in memory.
 ---@class phub.luv.state
 ---@field owner phub.luv.owner  of the process that has made it
----@field queues table<phub.luv.owner, userdata>  of its callbacks, by the process that has set them
+---@field queue? userdata  of the callbacks that its owner has set
+---@field other_queues? table<phub.luv.owner, userdata>  ... and other processes, for as long as they live
 ---@field turn integer  begun by the last start or stop
+---@field tick? integer  the turn of an event without arguments whose callback has yet to begin
 ---@field reading? phub.luv.reading  the last one
 ---@field held table[]  data that has come since it was stopped
 ---@field ended? boolean  the end of the stream waits to be told
+---@field is_paused? boolean  luv does not read the stream while a callback waits, but the program has not stopped it
+
+local WEAK_KEYS = { __mode = "k" }
 
 local function queue_of(state, owner)
-  state.queues[owner] = state.queues[owner] or new_queue(owner.line)
-  return state.queues[owner]
+  if owner == state.owner then
+    state.queue = state.queue or new_queue(owner.line)
+    return state.queue
+  end
+  local queues = state.other_queues or setmetatable({}, WEAK_KEYS)
+  state.other_queues = queues
+  queues[owner] = queues[owner] or new_queue(owner.line)
+  return queues[owner]
 end
+
+-- An event may make a handle inactive. Its owner does not notice that if the callback is another process's.
+local function tell_owner(state)
+  loop.after_callbacks(function() changes(state.owner) end)
+end
+
+-- The position of a callback that a program may leave out. `run` waits for the request all the same.
+-- `close_reset` gets none: luv would keep it in the place of the read callback, even if the reset is refused.
+local OPTIONAL_CALLBACK = {
+  close = 2, shutdown = 2, write = 3, write2 = 4, tcp_connect = 4, pipe_connect = 3, pipe_connect2 = 4, udp_send = 5,
+  spawn = 3,
+}
 
 -- Their callbacks may come more than once, or never. `run` waits for these while their handle is active.
 local AGAIN = {
@@ -36,16 +59,32 @@ local AGAIN = {
 local KEEPS = { new_async = true, spawn = true } -- their callback belongs to the handle that they return
 local function comes_again(name) return AGAIN[name] or name:find "_start$" ~= nil end
 
--- A start or stop begins a new turn of its handle: what still waits in a queue from the last one is dropped, as after a
--- close. Only the data that a stream has read is kept.
+-- A start, stop or `again` begins a new turn of its handle: events from the last one that still wait in a queue are
+-- dropped, as after a close. Only the data that a stream has read, and the clients of a server, are kept.
 local function begins_turn(name)
-  return (comes_again(name) or name:find "stop$" ~= nil) and not name:find "re[ac][dv]_"
+  if name == "listen" or name:find "re[ac][dv]_" then return false end
+  return comes_again(name) or name:find "stop$" ~= nil or name:find "again$" ~= nil
 end
 
-local function in_turn(handle, fn)
-  local state, turn = handle.state, handle.state.turn
+-- What luv shall call for the events of a handle. A slow callback makes luv skip the ticks of a timer, and so does one
+-- that waits: at most one tick is queued.
+local function listener(handle, owner, queue, fn)
+  local note = noter(queue, function(turn, ...)
+    local state = handle.state
+    if state.turn ~= turn or handle.raw:is_closing() then return end
+    state.tick = nil
+    return fn(...)
+  end, false)
   return function(...)
-    if state.turn == turn and not handle.raw:is_closing() then return fn(...) end
+    local state = handle.state
+    if state.owner.ended then return loop.close(handle) end -- the program of `spawn` has outlived it
+    if state.owner ~= owner then tell_owner(state) end
+    if owner.ended then return end
+    if select("#", ...) == 0 then
+      if state.tick == state.turn then return end
+      state.tick = state.turn
+    end
+    return note(state.turn, ...)
   end
 end
 
@@ -87,7 +126,7 @@ local function wrapped(raw)
   local is_directory = meta.__name == "uv_dir"
   if not is_directory and not (type(meta.__index) == "table" and meta.__index.is_closing) then return raw end
   classes[meta] = classes[meta] or new_class(meta.__index)
-  local state = { queues = {}, turn = 0, held = {} } ---@type phub.luv.state
+  local state = { turn = 0, held = {} } ---@type phub.luv.state
   local handle = setmetatable({ raw = raw, state = state }, classes[meta])
   if is_directory then return handle end
   state.owner = own()
@@ -150,6 +189,7 @@ end
 
 local function go_on(reading)
   if not is_on(reading) then return end
+  reading.handle.state.is_paused = false
   reading.start(reading.handle.raw, reading.on_data)
   stir()
 end
@@ -162,13 +202,16 @@ local function pause(reading)
   local methods = getmetatable(reading.handle.raw).__index
   local stop = methods.read_stop or methods.recv_stop
   stop(reading.handle.raw)
+  reading.handle.state.is_paused = true
   noter(reading.queue, go_on)(reading)
 end
 
 -- Data comes while another callback is open, or something else than data.
 local function look(reading, _, data)
   if not data and reading.handle.read_stop then
-    reading.over, reading.handle.state.ended = true, true
+    local state = reading.handle.state
+    reading.over, state.ended = true, true
+    if reading.queue ~= state.queue then tell_owner(state) end
   elseif not reading.crowded then
     reading.crowded = true
     loop.after_callbacks(function() pause(reading) end)
@@ -178,6 +221,7 @@ end
 local function stop_reading(state)
   if not state.reading then return end
   state.reading.stopped = true
+  state.is_paused = false
   queue_direct(state.reading.queue, false)
 end
 
@@ -193,8 +237,11 @@ local function reader(handle, queue, fn, start)
   state.reading = reading
   queue_direct(queue, not state.held[1])
   for _ = 1, #state.held do noter(queue, give_held)(state) end
-  -- An end that waits to be told is not to be told again.
-  reading.on_data = reading.over and nothing or core.data_noter(queue, fn, reading, give, look)
+  if reading.over then -- an end that waits to be told is not to be told again, but it makes the handle inactive again
+    reading.on_data = function() tell_owner(state) end
+  else
+    reading.on_data = core.data_noter(queue, fn, reading, give, look)
+  end
   return reading.on_data
 end
 
@@ -218,13 +265,15 @@ local function caller(name, raw, is_method)
   local stops, starts = name:find "re[ac][dv]_stop$", name:find "re[ac][dv]_start$"
   local again, closes = comes_again(name), name == "close" or name:find "close_reset$" ~= nil
   local more = is_method and 1 or 0
+  local optional, is_new_turn = OPTIONAL_CALLBACK[names[raw]], begins_turn(name)
+  local is_timer_again = names[raw] == "timer_again"
   local function call(...)
     local args, owner, once = table.pack(...), own(), 0
     local handle, queue = is_handle(args[1]) and args[1] or nil, nil
     local state = handle and handle.state
-    local made = KEEPS[name] and { state = {} } -- stands for the handle that will be made
-    if name == "close" and handle and args[2] == nil then args[2], args.n = nothing, 2 end
-    if state and begins_turn(name) then state.turn = state.turn + 1 end
+    local made = KEEPS[name] and {} -- stands for the handle that will be made
+    local lacks_callback = optional and args.n >= optional - 1 and args[optional] == nil
+    if lacks_callback then args[optional], args.n = nothing, math.max(args.n, optional) end
     for i = 1, args.n do
       local fn = callback(args[i])
       if fn and name == "fs_opendir" then
@@ -243,8 +292,11 @@ local function caller(name, raw, is_method)
       else
         queue = state and queue_of(state, owner) or new_queue(owner.line)
         once = once + (again and 0 or 1)
-        args[i] = starts and handle and reader(handle, queue, fn, raw)
-          or noter(queue, again and in_turn(made or handle, fn) or fn, not again)
+        if starts and handle then
+          args[i] = reader(handle, queue, fn, raw)
+        else
+          args[i] = again and listener(made or handle, owner, queue, fn) or noter(queue, fn, true)
+        end
       end
     end
     if closes then loop.closes() end
@@ -254,14 +306,14 @@ local function caller(name, raw, is_method)
     local done = results[1] or name == "close" -- else it has failed, and no callback comes
     if done then line_open(owner.line, once) end
     if made and done then
-      made.raw = results[1].raw
-      results[1].state.queues[owner] = queue
+      made.raw, made.state = results[1].raw, results[1].state
+      made.state.queue = queue
     end
+    local has_no_effect = is_timer_again and handle and handle.raw:get_repeat() == 0
+    if state and done and is_new_turn and not has_no_effect then state.turn = state.turn + 1 end
     if state and done and (stops or closes) then stop_reading(state) end
-    if state and done and closes then
-      state.owner.handles[handle] = nil
-      changes(state.owner)
-    end
+    if state and done and closes then state.owner.handles[handle] = nil end
+    if state and state.owner and state.owner ~= owner then changes(state.owner) end
     stir()
     changes(owner)
     return table.unpack(results, 1, results.n)
@@ -270,12 +322,26 @@ local function caller(name, raw, is_method)
   return call
 end
 
+-- For the program, a stream is read until it stops that, or its callback gets the end.
+local function is_read(handle)
+  local state = is_handle(handle) and handle.state
+  if not state or not state.reading or state.reading.stopped then return false end
+  return state.is_paused or state.ended or false
+end
+
+local function with_reading(is_active)
+  return function(...) return is_active(...) or is_read((...)) end
+end
+
 function new_class(raw_methods)
   local methods = {}
   for name, value in pairs(raw_methods) do
     methods[name] = type(value) == "function" and caller(name, value, true) or value
   end
-  if methods.write then methods.write = core.writer(raw_methods.write, methods.write, is_class, stir) end
+  if methods.write then
+    methods.write = core.writer(raw_methods.write, methods.write, is_class, stir, raw_methods.get_write_queue_size)
+  end
+  if methods.is_active then methods.is_active = with_reading(methods.is_active) end
   local class = { __index = methods, __name = "phub.luv", __tostring = function(self) return tostring(self.raw) end }
   is_class[class] = true
   return class
@@ -311,6 +377,8 @@ for name, value in pairs(uv) do
   luv[name] = type(value) == "function" and not DIRECT[name] and caller(name, value) or value
 end
 
+luv.is_active = with_reading(luv.is_active)
+
 for name, fn in pairs { cancel = cancel, req_get_type = get_type } do
   local luvs = luv[name]
   luv[name] = function(request) return (getmetatable(request) == Request and fn or luvs)(request) end
@@ -334,7 +402,7 @@ function luv.run(mode)
   if core.in_callback() then return nil, "EALREADY: a callback cannot run the loop", "EALREADY" end
   local owner = own()
   stir()
-  owner.stopped, owner.mode = false, mode or "default"
+  owner.mode = mode or "default"
   if mode == "nowait" then process.sleep(0) end
   while mode ~= "nowait" and is_alive(owner) and not owner.stopped do
     owner.changed = owner.changed or future.new()
@@ -342,7 +410,7 @@ function luv.run(mode)
     owner.changed:await(math.huge)
     if mode == "once" then break end
   end
-  owner.mode = nil
+  owner.stopped, owner.mode = false, nil
   return is_alive(owner)
 end
 
@@ -368,7 +436,7 @@ end
 ---@return boolean?, string? err, string? code
 function luv.queue_work(work, ...) return queue_work("queue_work", 0, work, ...) end
 
---- Ends the `run` of the caller's process.
+--- Ends the `run` of the caller's process, or else its next one.
 function luv.stop()
   local owner = own()
   owner.stopped = true

@@ -20,6 +20,7 @@ local run_clients = require "phub.socket.clients"
 ---@field block number|false  seconds that it may wait at a time
 ---@field total number|false  seconds that a call may take
 ---@field family? "inet"|"inet6"  of a socket that was made for one address family
+---@field dial? phub.socket.dial
 ---@field wants? boolean  when the time is over it says what luasec does
 local methods = { block = false, total = false }
 
@@ -148,21 +149,77 @@ local function connect_path(self, ...)
   end
 end
 
-function methods:connect(host, port, ...)
-  if host == nil or port == nil then return connect_path(self, host, port) end
-  local list, err = names.addresses(host, self.family)
-  local due, raw = limit(self), self.raw
-  for _, address in ipairs(list or {}) do
-    local ok
-    ok, err = call(self, "connect", address, port, ...)
-    adopt(self, raw)
-    if ok then return ok end
-    if self.block == 0 then return nil, err end
-    ok, err = wait(self, err, "w", due)
-    if ok then err = raw:getoption "error" end
-    if ok and not err then return 1 end
+---@class phub.socket.dial  the attempts of a socket to connect, until one has succeeded
+---@field is_any_family boolean  the socket had no descriptor, so luasocket makes one for the first address
+---@field address? string  of the last attempt
+---@field pending? { host: string, port: any, addresses: string[], index: integer }  that attempt is still under way
+
+local IN_PROGRESS = { timeout = true, ["Operation already in progress"] = true }
+
+local function is_ipv6(address) return tostring(address):find(":", 1, true) ~= nil end
+
+-- Linux refuses the next connect after one that has failed, and luasocket keeps the family of the first.
+local function end_attempt(self, dial, next_address)
+  if dial.is_any_family and is_ipv6(dial.address) ~= is_ipv6(next_address) then
+    methods.close(self)
+    adopt(self, luasocket.tcp())
+    self.dial = dial
+  else
+    core.disconnect_fd(self.raw:getfd())
   end
+end
+
+-- Begins an attempt, or asks about the one that is under way. The third result is true if it is still under way.
+local function attempt(self, due, address, port)
+  local ok, err = changed(self, call(self, "connect", address, port))
+  if ok then return ok end
+  if err ~= "timeout" or self.block == 0 then return nil, err, IN_PROGRESS[err] end
+  ok, err = wait(self, err, "w", due)
+  if not ok then return nil, err, IN_PROGRESS[err] end
+  err = self.raw:getoption "error"
+  if err then return nil, err end
+  return 1
+end
+
+local function addresses_for(self, dial, host)
+  if dial.is_any_family or not self.raw.getfamily then return names.addresses(host) end
+  return names.addresses(host, self.raw:getfamily() == "inet6" and "inet6" or "inet")
+end
+
+-- Tries the addresses from `first` on. `is_repeated`: an earlier call has begun the first of these attempts.
+local function try_addresses(self, dial, host, port, addresses, first, is_repeated)
+  local due = limit(self)
+  local ok, err, is_under_way
+  for index = first, #addresses do
+    local is_new = index > first or not is_repeated
+    if is_new and dial.address then end_attempt(self, dial, addresses[index]) end
+    dial.pending = nil
+    dial.address = addresses[index]
+    ok, err, is_under_way = attempt(self, due, dial.address, port)
+    if ok or err == "already connected" then self.dial = nil end
+    if self.dial ~= dial then break end -- connected, or closed by another process
+    if is_under_way then
+      dial.pending = { host = host, port = port, addresses = addresses, index = index }
+      if self.block == 0 or err ~= "timeout" then break end
+    end
+  end
+  if ok then return ok end
   return nil, err
+end
+
+function methods:connect(host, port)
+  if host == nil or port == nil then return connect_path(self, host, port) end
+  local is_connected = not self.dial and self.stream and call(self, "getpeername")
+  if is_connected then return nil, "already connected" end
+  local dial = self.dial or { is_any_family = not self.family and self.raw:getfd() < 0 }
+  local pending = dial.pending
+  if pending and pending.host == host and pending.port == port then
+    return try_addresses(self, dial, host, port, pending.addresses, pending.index, true)
+  end
+  local addresses, err = addresses_for(self, dial, host)
+  if not addresses then return nil, err end
+  self.dial = dial
+  return try_addresses(self, dial, host, port, addresses, 1, false)
 end
 
 function methods:setpeername(host, ...)
@@ -232,6 +289,7 @@ end
 function methods:close()
   local raw = self.raw
   local fd = raw:getfd()
+  self.dial = nil
   if self.stream then core.stream_end(self) end
   core.fd_closed(fd)
   select.wake(self)
@@ -309,7 +367,7 @@ local FAMILIES = { inet = "tcp4", inet6 = "tcp6" }
 
 local function has_address(host, family)
   local list = names.addresses(host, family)
-  return list ~= nil and (tostring(list[1]):find(":", 1, true) ~= nil) == (family == "inet6")
+  return list ~= nil and is_ipv6(list[1]) == (family == "inet6")
 end
 
 --- Connects to a host, from a local address and port if given.
@@ -368,8 +426,8 @@ local BACKLOG = 1024 -- clients that wait in the kernel, which may allow fewer
 ---@field limit? integer  clients at a time, others wait; default: as many as the program may open files
 
 --- Listens as `bind`, and runs fn(client) for each client in a process of its own, whose end closes the connection. The
---- result is the listening socket. After its `close` no more clients are taken. The server is linked to the caller, and
---- when it ends, the clients' processes end.
+--- result is the listening socket. After its `close` no more clients are taken. The server is linked to the caller: it
+--- outlives a caller that returns, and otherwise ends with it, together with the clients' processes.
 ---@param host string
 ---@param port integer|string
 ---@param fn fun(client: phub.socket.object)

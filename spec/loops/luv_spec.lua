@@ -385,6 +385,96 @@ describe("phub.luv", function()
     assert.equal(0, left)
   end))
 
+  it("waits in run for a write and a shutdown that have no callback", inside(function()
+    local SIZE = 4 << 20
+    local server = assert(phub.socket.bind("127.0.0.1", 0))
+    local port = select(2, server:getsockname())
+    process.spawn(function()
+      local client = uv.new_tcp()
+      client:connect("127.0.0.1", tonumber(port))
+      client:write(("x"):rep(1024):rep(SIZE // 1024))
+      client:shutdown()
+      uv.run()
+    end)
+    local peer <close> = assert(server:accept())
+    server:close()
+    assert.equal(SIZE, #assert(peer:receive "*a"))
+  end))
+
+  it("queues one tick at most while a timer's callback waits", inside(function()
+    local timer, ticks = uv.new_timer(), 0
+    timer:start(1, 1, function()
+      ticks = ticks + 1
+      if ticks > 1 then return end
+      process.sleep(30)
+      timer:set_repeat(0)
+    end)
+    uv.run()
+    assert.is_true(ticks <= 3, ticks)
+  end))
+
+  it("ends the next run after a stop that came before it", inside(function()
+    local timer = uv.new_timer()
+    timer:start(600000, 0, function() end)
+    uv.stop()
+    assert.is_true(uv.run())
+    timer:start(1, 0, function() end)
+    assert.is_false(uv.run())
+  end))
+
+  it("ends a run when the stream that another process reads has ended", inside(function()
+    local fds = assert(uv.pipe({ nonblock = true }, { nonblock = true }))
+    local pipe, is_read = nil, phub.future.new()
+    local owner = process.spawn(function()
+      pipe = uv.new_pipe()
+      pipe:open(fds.read)
+      is_read:await()
+      uv.run()
+    end)
+    inside.soon(function() return pipe end)
+    pipe:read_start(function() end)
+    is_read:resolve(true)
+    process.sleep(1)
+    assert.is_true(process.alive(owner))
+    uv.fs_close(fds.write)
+    assert.equal("normal", inside.ended(owner))
+  end))
+
+  it("reaps the program of a process that was killed, and then closes its handle", inside(function()
+    for _, callback in ipairs { function() error "called for an ended process" end, false } do
+      local handle, os_pid
+      local pid = process.spawn(function()
+        handle, os_pid = uv.spawn("sleep", { args = { "600" } }, callback or nil)
+        uv.run()
+      end)
+      inside.soon(function() return os_pid end)
+      process.kill(pid, "kill")
+      inside.soon(function() return not handle:has_ref() or handle:is_closing() end)
+      assert(uv.kill(os_pid, "sigkill"))
+      inside.soon(function() return not uv.kill(os_pid, 0) end)
+      inside.soon(function() return handle:is_closing() end)
+    end
+  end))
+
+  it("keeps nothing in a shared handle for processes that have ended", inside(function()
+    local udp = uv.new_udp()
+    assert(udp:bind("127.0.0.1", 0))
+    local port = udp:getsockname().port
+    local function kilobytes_after(count)
+      for _ = 1, count do
+        inside.ended(process.spawn(function()
+          udp:send("hit", "127.0.0.1", port, function() end)
+          uv.run()
+        end))
+      end
+      collectgarbage()
+      collectgarbage()
+      return collectgarbage "count"
+    end
+    local before = kilobytes_after(100)
+    assert.is_true(kilobytes_after(1000) - before < 200)
+  end))
+
   it("ends the process in whose callback an error is raised, or process.exit called", inside(function()
     for reason, fn in pairs {
       boom = function() error("boom", 0) end,

@@ -90,6 +90,16 @@ describe("socket.serve", function()
     end)
   end))
 
+  it("outlives a caller that returns", inside(function()
+    local server
+    inside.ended(process.spawn(function()
+      server = assert(socket.serve("127.0.0.1", 0, function(client) client:send "hello\n" end))
+    end))
+    local client <close> = assert(socket.connect("127.0.0.1", (select(2, server:getsockname()))))
+    assert.equal("hello", client:receive())
+    server:close()
+  end))
+
   it("says what is wrong with its arguments", inside(function()
     local taken = assert(socket.bind("127.0.0.1", 0))
     assert.same({ nil, "address already in use" }, { socket.serve("127.0.0.1", port_of(taken), answer) })

@@ -84,6 +84,13 @@ function loop.closes()
   last_turn, is_newest = setmetatable({}, LastTurn), true
 end
 
+--- Closes a handle whose process has ended.
+---@param handle table
+function loop.close(handle)
+  loop.closes()
+  if not handle.raw:is_closing() then handle.raw:close() end
+end
+
 -- ---- What a process has begun ------------------------------------------------------------------
 
 ---@class phub.luv.owner
@@ -99,7 +106,8 @@ end
 local owners = {} ---@type table<phub.pid, phub.luv.owner>
 local janitor
 
--- Closes the handles of processes that have ended.
+-- Closes the handles of processes that have ended. libuv would never reap the program of a closed handle, so that one
+-- stays open until its program exits.
 local function clean()
   while true do
     local msg = process.receive()
@@ -110,8 +118,8 @@ local function clean()
       owners[msg[3]] = nil
       if owner then owner.ended = true end
       for handle in pairs(owner and owner.handles or {}) do
-        loop.closes()
-        if not handle.raw:is_closing() then handle.raw:close() end
+        local has_program = handle.raw.get_pid and handle.raw:is_active()
+        if has_program then handle.raw:unref() else loop.close(handle) end
       end
       loop.stir()
     end
@@ -142,7 +150,8 @@ function loop.own()
 end
 
 local function is_active(owner, handle)
-  return owner.handles[handle] and handle.raw:is_active() and handle.raw:has_ref()
+  if not owner.handles[handle] then return false end
+  return (handle.raw:is_active() or handle.state.is_paused) and handle.raw:has_ref()
 end
 
 --- Is there something that `run` waits for? Mostly it is the handle that was found last time.

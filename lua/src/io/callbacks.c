@@ -430,12 +430,39 @@ static int data_noter(lua_State *L) {
 }
 
 /* upvalues of a writer */
-enum { LUVS = 1, GENERAL, CLASSES, STIR, CONTEXT };
+enum { LUVS = 1, GENERAL, CLASSES, STIR, QUEUE_SIZE, CONTEXT };
 
 static int written(lua_State *L, int status, lua_KContext k) {
   (void)status;
   (void)k;
   return lua_gettop(L);
+}
+
+static bool has_backlog(lua_State *L, int raw) {
+  lua_pushvalue(L, lua_upvalueindex(QUEUE_SIZE));
+  lua_pushvalue(L, raw);
+  lua_call(L, 1, 1);
+  bool has = lua_tointeger(L, -1) > 0;
+  lua_pop(L, 1);
+  return has;
+}
+
+/* What the kernel has not taken at once has to count for `run`. An empty write of the general kind
+ * does, and ends just after it. */
+static int write_plain(lua_State *L) {
+  enum { HANDLE = 1, DATA, RAW };
+  lua_getfield(L, HANDLE, "raw");
+  lua_pushvalue(L, lua_upvalueindex(LUVS));
+  lua_pushvalue(L, RAW);
+  lua_pushvalue(L, DATA);
+  lua_call(L, 2, LUA_MULTRET);
+  if (lua_toboolean(L, RAW + 1) && has_backlog(L, RAW)) {
+    lua_pushvalue(L, lua_upvalueindex(GENERAL));
+    lua_pushvalue(L, HANDLE);
+    lua_pushliteral(L, "");
+    lua_call(L, 2, 0);
+  }
+  return lua_gettop(L) - RAW;
 }
 
 static int write_data(lua_State *L) {
@@ -448,22 +475,19 @@ static int write_data(lua_State *L) {
     lua_pushvalue(L, lua_upvalueindex(STIR));
     lua_call(L, 0, 0);
   }
-  if (plain) {
-    lua_getfield(L, 1, "raw");
-    lua_replace(L, 1);
-  }
-  lua_pushvalue(L, lua_upvalueindex(plain ? LUVS : GENERAL));
+  if (plain) return write_plain(L);
+  lua_pushvalue(L, lua_upvalueindex(GENERAL));
   lua_insert(L, 1);
   lua_callk(L, n, LUA_MULTRET, 0, written);
   return lua_gettop(L);
 }
 
-/* writer(luvs, general, classes, stir): `write` of handles, tables whose `raw` is luv's and whose
- * metatable is a key of `classes`. What servers do most goes straight to luv's own function: data
- * without a callback. */
+/* writer(luvs, general, classes, stir, queue_size): `write` of handles, tables whose `raw` is luv's
+ * and whose metatable is a key of `classes`. What servers do most goes straight to luv's own
+ * function: data without a callback. */
 static int writer(lua_State *L) {
   luaL_checktype(L, 3, LUA_TTABLE);
-  lua_settop(L, 4);
+  lua_settop(L, QUEUE_SIZE);
   lua_pushlightuserdata(L, lph_get(L));
   lua_pushcclosure(L, write_data, CONTEXT);
   return 1;

@@ -461,9 +461,22 @@ static int core_ready_fds(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {{"wait_fd", process_wait_fd},  {"fd_closed", core_fd_closed},
-                                     {"adopt_fd", core_adopt_fd},   {"any_fd", core_any_fd},
-                                     {"ready_fds", core_ready_fds}, {NULL, NULL}};
+/* disconnect_fd(fd): ends a socket's attempt to connect, so that another one can begin. The socket
+ * keeps its options and its local address. */
+static int core_disconnect_fd(lua_State *L) {
+  static const struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
+  /* If this fails, the next attempt reports the problem. */
+  (void)!connect((int)luaL_checkinteger(L, 1), &nowhere, sizeof nowhere);
+  return 0;
+}
+
+static const luaL_Reg functions[] = {{"wait_fd", process_wait_fd},
+                                     {"fd_closed", core_fd_closed},
+                                     {"disconnect_fd", core_disconnect_fd},
+                                     {"adopt_fd", core_adopt_fd},
+                                     {"any_fd", core_any_fd},
+                                     {"ready_fds", core_ready_fds},
+                                     {NULL, NULL}};
 
 void lph_open_wait_fd(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
