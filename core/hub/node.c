@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/cluster.h"
+#include "hub/children/subscriptions.h"
 #include "hub/internal.h"
 #include "wire/proto.h"
 
@@ -76,6 +77,7 @@ int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,
   n->sys.guard = guard;
   ph_seal_act(&n->seal);
   err = ph_topics_init(&n->topics, &n->sys);
+  n->topics.owners = &ph__relay_owners;
   if (err) ph_sys_deinit(&n->sys);
   return err;
 }

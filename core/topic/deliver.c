@@ -225,9 +225,17 @@ void ph__post_missed(ph__topic *t, uint32_t from, uint64_t count) {
     post(t, &(ph__event){.missed = count, .from = from, .number = ++t->ts->events});
 }
 
+static bool has_watchers(const ph__topic *t) {
+  return !ph_list_empty(&t->own) && PH_CONTAINER(t->own.next, ph__own, m.at)->presence;
+}
+
+void ph__post_missed_presence(ph__topic *t, uint64_t count) {
+  if (has_watchers(t))
+    post(t, &(ph__event){.missed = count, .number = ++t->ts->events, .presence = true});
+}
+
 void ph__post_presence(ph__topic *t, const char *what, const ph__member *m) {
-  if (ph_list_empty(&t->own) || !PH_CONTAINER(t->own.next, ph__own, m.at)->presence) return;
-  if (ph__is_hidden(m->key.pid)) return;
+  if (!has_watchers(t) || ph__is_hidden(m->key.pid)) return;
   post_value(t, ph_id_node(m->key.pid), ph__presence_event(t, what, m), m->key.pid);
 }
 

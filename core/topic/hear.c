@@ -116,6 +116,12 @@ static int on_change(ph__peer *p, ph_reader *r) {
   return rc;
 }
 
+/* Subscribers of any topic may have come and gone unnoticed. */
+static void report_presence_gap(ph_topics *ts) {
+  ph_index_iter it = {0};
+  for (ph__topic *t; (t = ph_index_next(&ts->names, &it));) ph__post_missed_presence(t, 1);
+}
+
 /* A change that there is no memory for is asked for again. */
 static int on_changes(ph__peer *p, ph_reader *r) {
   uint64_t from, upto;
@@ -127,6 +133,7 @@ static int on_changes(ph__peer *p, ph_reader *r) {
       ph_r_bin(r, &rows, &n, UINT32_MAX) || ph_r_bool(r, &more))
     return PH_EMALFORMED;
   if (from != p->heard) { /* it no longer knows what has changed since */
+    report_presence_gap(p->ts);
     p->forgets = true;
     ph__topics_kick(p->ts);
     return 0;
@@ -146,10 +153,10 @@ static int on_changes(ph__peer *p, ph_reader *r) {
 static int on_message(ph__peer *p, ph_reader *r) {
   const char *name;
   size_t n, len;
-  uint64_t missed;
+  uint64_t missed, merged = 0;
   const uint8_t *value;
   if (ph_r_str(r, &name, &n, PH_MAX_TOPIC) || n == 0 || ph_r_uint(r, &missed) ||
-      ph_r_value(r, &value, &len))
+      ph_r_value(r, &value, &len) || (ph_reader_left(r) && ph_r_uint(r, &merged)))
     return PH_EMALFORMED;
   p->messages++;
   if (++p->since >= MESSAGES) {
@@ -159,6 +166,7 @@ static int on_message(ph__peer *p, ph_reader *r) {
   ph__topic *t = ph__topic_find(p->ts, name, n);
   if (!t) return 0;
   if (missed) ph__post_missed(t, p->node->index, missed < MISSED ? missed : MISSED);
+  if (merged) ph__post_missed_presence(t, merged < MISSED ? merged : MISSED);
   ph_reader nil;
   ph_reader_init(&nil, value, len);
   if (!ph_r_is_nil(&nil)) ph__post_message(t, p->node->index, value, len);
@@ -168,7 +176,6 @@ static int on_message(ph__peer *p, ph_reader *r) {
 static int on_heard(ph__peer *p, uint64_t session, ph_reader *r) {
   uint64_t changes, messages;
   if (session == 0 || ph_r_uint(r, &changes) || ph_r_uint(r, &messages)) return PH_EMALFORMED;
-  if (ph_r_bool(r, &p->moves)) return PH_EMALFORMED;
   ph__tell_from(p, session, changes, messages);
   return 0;
 }
@@ -195,7 +202,7 @@ static int say_heard(const ph__peer *p) {
   ph_w_uint(b, p->asked);
   ph_w_uint(b, p->heard);
   ph_w_uint(b, p->messages);
-  ph_w_bool(b, true);
+  ph_w_bool(b, true); /* for 0.8.0: this node supports move.h */
   return ph__peer_send(p, b);
 }
 

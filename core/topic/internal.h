@@ -6,7 +6,8 @@
  *   tell.c     what other nodes are told: who subscribes here, and messages for their subscribers
  *   hear.c     what they tell
  *   early.c    messages for nodes that have just come
- *   move.h     subscriptions that move to another process: relay.c, target.c, marks.c, transfer.c
+ *   move.h     subscriptions that move to another process: relay.c, target.c, marks.c, transfer.c,
+ *              packed.c
  *
  * A node asks each other one for its subscribers, in a *session*: TOPIC_HEARD has the session's
  * number, and how much was heard of that node before. The other one goes on from there, and labels
@@ -75,6 +76,7 @@ typedef struct ph__own { /* a subscriber of this node */
   size_t limit;
   size_t byte_limit; /* of the mailbox of `proc` */
   bool presence, initial, left;
+  bool is_superseded; /* only an entry of the log, with a former info of a subscriber */
 } ph__own;
 
 typedef struct ph__peer { /* another node */
@@ -100,7 +102,6 @@ typedef struct ph__peer { /* another node */
   int frames;       /* sent since it had confirmed all */
   bool answers;     /* it waits for a first answer, even if there is nothing to tell */
   bool synced;      /* it was sent the whole log once in this session */
-  bool moves;       /* it supports move.h */
   ph_list sent;     /* ph__sent.list: messages that it has yet to confirm */
   size_t sent_count;
   uint64_t confirmed; /* those before them */
@@ -118,6 +119,7 @@ typedef struct ph__crowd { /* the subscribers of a topic on another node */
   ph_list topic, peer_list;
   ph_list members; /* ph__member.at */
   uint64_t missed; /* messages that did not reach them, which they have yet to hear of */
+  uint64_t merged; /* likewise: changes of presence that the log had no room for */
   ph_list owed;    /* in ph__peer.owed while there are any */
 } ph__crowd;
 
@@ -142,6 +144,7 @@ void ph__topics_retry(ph_topics *ts);                /* later: there is no memor
 /* from: the index of the publishing node */
 void ph__post_message(ph__topic *t, uint32_t from, const void *value, size_t n);
 void ph__post_missed(ph__topic *t, uint32_t from, uint64_t count);
+void ph__post_missed_presence(ph__topic *t, uint64_t count); /* to those with `presence` */
 /* Puts an event into the mailbox. Without an event, or without room, `missed` are reported. */
 void ph__deliver_event(ph__own *o, ph_bytes *event, uint64_t missed, ph_ref ref);
 /* "topic_joined" or "topic_left" */
@@ -179,6 +182,8 @@ void ph__marks_free(ph_topics *ts);
 void ph__tell_joined(void *ts); /* sends new subscriptions now: ph_sys.before_send */
 void ph__tell_missed(ph__crowd *c, uint64_t n);
 void ph__tell_message(const ph__topic *t, const void *value, size_t n);
+/* Call it before the info of o changes, or o leaves: other nodes are still told the present one. */
+void ph__tell_supersede(ph_topics *ts, ph__own *o);
 void ph__tell_left(ph_topics *ts, ph__own *o); /* frees it once all know that */
 void ph__tell_turn(ph__peer *p);
 /* it has heard so many of this node's changes and messages */

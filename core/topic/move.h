@@ -10,8 +10,15 @@
  *
  * A process that saves its state names its relay in each save, and the relay starts when it ends.
  *
- * When the relay is gone, a step times out, or a node does not support moves, the target gets a
- * `topic_missed` with the count 1, as the true number is unknown. Presence events do not move. */
+ * A relay lives as long as the state that names it may be installed (ph_relay_owners). A target
+ * that is not complete yet can *feed* other relays, which get what it gets, and end only after it:
+ *
+ * - A process moves on before step 4. Its target feeds its new relay.
+ * - The state waits on another node, and the relay's node leaves. A target without a process feeds
+ *   a new relay on the state's node, and the state then names that one.
+ *
+ * When the relay is gone or a step times out, the target gets a `topic_missed` with the count 1, as
+ * the true number is unknown. Presence events do not move. */
 #ifndef PH_TOPIC_MOVE_H
 #define PH_TOPIC_MOVE_H
 
@@ -36,12 +43,16 @@ typedef struct ph__transfer_message {
 typedef struct ph__transfer {
   ph_list all; /* in ph_topics.transfers */
   ph_topics *ts;
+  bool is_relay;
   ph_pid key; /* in ph_topics.transfer_index: `relay` at the relay, `target` at the target */
   ph_pid relay, target; /* at the relay, target is 0 until the REQUEST */
   ph_timer timeout;
-  uint64_t expected_until; /* relay: a leaving node waits that long for the REQUEST, ns */
-  ph_list subscriptions;   /* ph__moving.list */
-  ph_list held;            /* ph__held.list */
+  uint64_t expected_until;     /* relay: a leaving node waits that long for the REQUEST, ns */
+  ph_bytes *owner;             /* relay: see ph_relay_owners; may be NULL */
+  struct ph__transfer *feeder; /* relay: the target that feeds it; NULL: none does */
+  ph_list fed;                 /* relay: in the feeder's list; target: the relays that it feeds */
+  ph_list subscriptions;       /* ph__moving.list */
+  ph_list held;                /* ph__held.list */
   /* Nodes whose messages belong to the other end. The relay adds a node at its mark, and the target
    * removes it. */
   uint32_t *skipped;
@@ -54,7 +65,9 @@ typedef struct ph__transfer {
 typedef struct ph__moving { /* a subscription in a transfer */
   ph_list list;
   ph__transfer *transfer;
-  ph__own *own;       /* NULL: unsubscribed meanwhile */
+  ph__own *own; /* NULL: unsubscribed meanwhile */
+  struct ph__moving
+      *onward;        /* in a feeder: the relay's entry for `own`; NULL: `own` has a process */
   size_t held, bytes; /* bounded like a mailbox */
   uint64_t missed;    /* behind the held messages, for which there was no room */
 } ph__moving;
@@ -68,6 +81,7 @@ typedef struct ph__held {
 
 /* transfer.c: what both ends share */
 ph__transfer *ph__transfer_new(ph_topics *ts, ph_pid key, void (*timeout)(ph_timer *), uint64_t ms);
+bool ph__transfer_skips(const ph__transfer *x, uint32_t node);
 ph__transfer *ph__transfer_find(const ph_topics *ts, ph_pid key);
 bool ph__transfer_add(ph__transfer *x, ph__own *o);       /* false: no memory */
 bool ph__transfer_skip(ph__transfer *x, uint32_t node);   /* false: no memory */
@@ -79,12 +93,30 @@ void ph__transfer_free(ph__transfer *x); /* the hidden subscriptions of a relay 
 /* marks.c: the messages, and the part that every node plays */
 int ph__transfer_send(ph_topics *ts, uint32_t node, const ph__transfer_message *m) PH_MUST_CHECK;
 
+/* packed.c: the subscriptions in a state */
+typedef struct ph__packed {
+  ph_pid relay;
+  const uint8_t *relay_at, *relay_end; /* its bytes in the state */
+  uint32_t count;                      /* of subscriptions that are still to be read */
+  ph_reader in;
+} ph__packed;
+void ph__pack(ph_topics *ts, const ph_proc *p, ph_pid relay, ph_buf *out);
+/* PH_ENOTFOUND: the state has no subscriptions */
+int ph__packed_open(ph_topics *ts, const uint8_t *state, size_t n, ph__packed *out) PH_MUST_CHECK;
+int ph__packed_next(ph__packed *from, const char **name, size_t *n,
+                    ph_topic_options *options) PH_MUST_CHECK;
+
 /* relay.c */
+void ph__relay_check(ph__transfer *x); /* finishes and frees x if it has all its messages */
 void ph__relay_request(ph_topics *ts, const ph__transfer_message *m);
 void ph__relay_mark(ph_topics *ts, uint32_t from, const ph__transfer_message *m);
 
 /* target.c */
 void ph__target_receive(ph_topics *ts, uint32_t from, const ph__transfer_message *m);
 void ph__target_finish(ph__transfer *x); /* delivers what is held, and frees x */
+ph__transfer *ph__target_begin(ph_topics *ts, ph_pid target, ph_pid relay); /* NULL: no memory */
+bool ph__target_request(ph__transfer *x); /* false: the relay is unreachable, or no memory */
+/* x feeds the relay, for the topics of x, or for all if x has no process. False: no memory. */
+bool ph__target_feed(ph__transfer *x, ph__transfer *relay);
 
 #endif

@@ -3,7 +3,7 @@
 #include "wire/writer.h"
 
 enum {
-  REQUEST_MS = 10000,  /* for the target to start and take the state */
+  IDLE_MS = 10000,     /* a relay without a target checks so often whether it is still needed */
   SUCCESSOR_MS = 1000, /* that a leaving node waits for the successor of a saving process */
   MARKS_MS = 1000
 };
@@ -38,14 +38,31 @@ static void finish(ph__transfer *x) {
   ph__transfer_free(x);
 }
 
+void ph__relay_check(ph__transfer *x) {
+  if (x->target && x->skipped_count >= x->count && !x->feeder) finish(x);
+}
+
+static bool is_needed(const ph__transfer *x) {
+  return x->owner && x->ts->owners->awaits_instance(x->ts, x->owner);
+}
+
 static void time_out(ph_timer *t) {
   ph__transfer *x = PH_CONTAINER(t, ph__transfer, timeout);
-  x->uncertain = true;
-  x->target ? finish(x) : ph__transfer_free(x);
+  ph_sys *s = x->ts->sys;
+  if (x->target) {
+    x->uncertain = true;
+    x->count = 0; /* it waits for no more marks */
+    x->feeder ? ph__target_finish(x->feeder) : finish(x);
+  } else if (is_needed(x)) {
+    (void)!ph_timer_start(&s->timers, t, ph_due(s->env, IDLE_MS)); /* it has just fired */
+  } else {
+    ph__transfer_free(x);
+  }
 }
 
 static ph__transfer *find_relay(const ph_topics *ts, ph_pid relay) {
-  return ph__is_hidden(relay) ? ph__transfer_find(ts, relay) : NULL;
+  ph__transfer *x = ph__transfer_find(ts, relay);
+  return x && x->is_relay ? x : NULL;
 }
 
 /* Marks of other nodes may overtake the request. The relay's own mark always follows it. */
@@ -65,17 +82,26 @@ void ph__relay_mark(ph_topics *ts, uint32_t from, const ph__transfer_message *m)
   ph__transfer *x = find_relay(ts, m->relay);
   if (!x) return;
   ph__transfer_catch_up(x);
-  if (ph__transfer_skip(x, from) && x->target && x->skipped_count >= x->count) finish(x);
+  /* This mark has overtaken the one for the feeder. Messages between the two arrive twice. */
+  if (x->feeder && ph__transfer_skips(x->feeder, from)) x->uncertain = true;
+  if (ph__transfer_skip(x, from)) ph__relay_check(x);
 }
 
 bool ph_topics_relay_pending(const ph_topics *ts) {
   uint64_t now = ph_list_empty(&ts->peers) ? PH_NEVER : ph_now(ts->sys->env);
   PH_EACH(const ph__transfer, x, &ts->transfers, all)
-    if (x->key == x->relay && (x->target || now < x->expected_until)) return true;
+    if (x->is_relay && (x->target || now < x->expected_until)) return true;
   return false;
 }
 
-/* ---- Packing */
+bool ph_topics_has_idle_relay(const ph_topics *ts, bool (*test)(void *, const ph_bytes *),
+                              void *ctx) {
+  PH_EACH(const ph__transfer, x, &ts->transfers, all)
+    if (x->owner && !x->target && test(ctx, x->owner)) return true;
+  return false;
+}
+
+/* ---- The relay of a process */
 
 static void hold_unread(ph__transfer *x, const ph_proc *p) {
   ph__parsed event;
@@ -86,53 +112,43 @@ static void hold_unread(ph__transfer *x, const ph_proc *p) {
   }
 }
 
-static bool add_subscription(ph__transfer *x, ph__own *source) {
-  ph__catch_up(source);
-  ph__own *o = ph__subscribe_hidden(source->m.key.topic, x->relay, source->limit);
+static bool add_subscription(ph__transfer *x, ph__topic *t, size_t limit) {
+  ph__own *o = ph__subscribe_hidden(t, x->relay, limit);
   if (!o) return false;
-  if (source->untold) x->uncertain = true;
   if (ph__transfer_add(x, o)) return true;
   ph__own_leave(o);
   return false;
-}
-
-static void pack_subscription(ph_buf *out, const ph__own *o) {
-  const ph_bytes *name = o->m.key.topic->name, *info = o->m.info;
-  ph_w_array(out, 5);
-  ph_w_str(out, name->data, name->len);
-  ph_w_uint(out, o->limit);
-  ph_w_bool(out, o->presence);
-  ph_w_bool(out, o->initial);
-  ph_w_bin(out, info ? info->data : NULL, info ? info->len : 0);
 }
 
 bool ph_is_subscriber(const ph_proc *p) {
   return ph__next_subscription(p, NULL) != NULL;
 }
 
-/* [relay, [[name, limit, presence, initial, info], ...]] */
-static void pack(ph_topics *ts, const ph_proc *p, ph_pid relay, ph_buf *out) {
-  uint32_t count = 0;
-  for (ph__own *o = NULL; (o = ph__next_subscription(p, o));) count++;
-  ph_w_array(out, 2);
-  ph_w_id(ts->sys, out, relay);
-  ph_w_array(out, count);
-  for (ph__own *o = NULL; (o = ph__next_subscription(p, o));) pack_subscription(out, o);
+/* NULL: no memory */
+static ph__transfer *relay_new(ph_topics *ts, ph_pid relay) {
+  if (ph__transfer_find(ts, relay)) return NULL;
+  ph__transfer *x = ph__transfer_new(ts, relay, time_out, IDLE_MS);
+  if (!x) return NULL;
+  x->is_relay = true;
+  x->relay = relay;
+  return x;
 }
 
 /* NULL: no memory */
 static ph__transfer *start_relay(ph_topics *ts, const ph_proc *p, ph_pid relay) {
-  ph__transfer *x = ph__transfer_find(ts, p->pid);
-  if (x) ph__target_finish(x); /* it moves on before its last move is complete */
-  x = ph__transfer_find(ts, relay) ? NULL : ph__transfer_new(ts, relay, time_out, REQUEST_MS);
+  ph__transfer *x = relay_new(ts, relay);
   if (!x) return NULL;
-  x->relay = relay;
+  if (ts->owners) x->owner = ts->owners->name(p);
   for (ph__own *o = NULL; (o = ph__next_subscription(p, o));) {
-    if (add_subscription(x, o)) continue;
+    ph__catch_up(o);
+    if (o->untold) x->uncertain = true;
+    if (add_subscription(x, o->m.key.topic, o->limit)) continue;
     ph__transfer_free(x);
     return NULL;
   }
   hold_unread(x, p);
+  ph__transfer *last_move = ph__transfer_find(ts, p->pid);
+  if (last_move && !ph__target_feed(last_move, x)) x->uncertain = true;
   return x;
 }
 
@@ -145,12 +161,12 @@ static ph_pid relay_pid(uint64_t number, bool at_end) {
 int ph_topics_hand_over(ph_topics *ts, const ph_proc *p, ph_buf *out) {
   ph_pid relay = relay_pid(ts->relays++, false);
   if (!start_relay(ts, p, relay)) return PH_ENOMEM;
-  pack(ts, p, relay, out);
+  ph__pack(ts, p, relay, out);
   return 0;
 }
 
 void ph_topics_save(ph_topics *ts, const ph_proc *p, ph_buf *out) {
-  pack(ts, p, relay_pid(ph_id_serial(p->pid), true), out);
+  ph__pack(ts, p, relay_pid(ph_id_serial(p->pid), true), out);
 }
 
 void ph_topics_saver_ends(ph_topics *ts, const ph_proc *p, bool interrupted) {
@@ -158,4 +174,58 @@ void ph_topics_saver_ends(ph_topics *ts, const ph_proc *p, bool interrupted) {
   if (!x) return; /* the successor finds no relay, and reports that */
   x->uncertain |= interrupted;
   x->expected_until = ph_due(ts->sys->env, SUCCESSOR_MS);
+}
+
+/* ---- The relay of an adopted state */
+
+static bool add_packed(ph__transfer *x, ph__packed *from) {
+  ph_topic_options options;
+  const char *name;
+  size_t n;
+  if (ph__packed_next(from, &name, &n, &options)) return false;
+  ph__topic *t = ph__topic_get(x->ts, name, n);
+  if (!t) return false;
+  bool is_new = !ph__member_find(x->ts, t, x->relay);
+  bool is_added = is_new && add_subscription(x, t, options.limit);
+  ph__topic_put(x->ts, t);
+  return is_added;
+}
+
+/* NULL: no memory */
+static ph_bytes *replace_relay(const ph__transfer *x, const ph_bytes *state, const ph__packed *at) {
+  ph_sys *s = x->ts->sys;
+  ph_buf b;
+  ph_buf_init(&b, s->env);
+  ph_w_raw(&b, state->data, (size_t)(at->relay_at - state->data));
+  ph_w_id(s, &b, x->relay);
+  ph_w_raw(&b, at->relay_end, (size_t)(state->data + state->len - at->relay_end));
+  ph_bytes *copy = b.oom ? NULL : ph_bytes_new(s->env, ph_buf_at(&b), ph_buf_size(&b));
+  ph_buf_deinit(&b);
+  return copy;
+}
+
+/* Makes x the successor of another relay. False: that one has not been asked. */
+static bool succeed(ph__transfer *x, ph__packed *from) {
+  ph_topics *ts = x->ts;
+  while (from->count > 0)
+    if (!add_packed(x, from)) return false;
+  ph__transfer *feeder = ph__target_begin(ts, relay_pid(ts->relays++, false), from->relay);
+  if (!feeder) return false;
+  if (ph__target_feed(feeder, x) && ph__target_request(feeder)) return true;
+  ph__transfer_free(feeder);
+  return false;
+}
+
+ph_bytes *ph_topics_adopt(ph_topics *ts, ph_bytes *owner, const ph_bytes *state) {
+  ph__packed from;
+  if (ph__packed_open(ts, state->data, state->len, &from)) return NULL;
+  if (ph_id_node(from.relay) == PH_SELF) return NULL;
+  ph__transfer *x = relay_new(ts, relay_pid(ts->relays++, false));
+  if (!x) return NULL;
+  x->owner = ph_bytes_ref(owner);
+  ph_bytes *adopted = replace_relay(x, state, &from);
+  if (adopted && succeed(x, &from)) return adopted;
+  ph_bytes_unref(ts->sys->env, adopted);
+  ph__transfer_free(x);
+  return NULL;
 }

@@ -1,38 +1,58 @@
 /* The target's end of a move (move.h): holds new messages back until the relay has sent its own. */
+#include "base/log.h"
 #include "topic/move.h"
 
 enum { END_MS = 2000 }; /* longer than the relay waits for marks */
 
+static void pass_on(const ph__moving *s, ph_bytes *event, uint64_t missed) {
+  if (s->onward)
+    ph__transfer_hold(s->onward, event, missed);
+  else if (s->own)
+    ph__deliver_event(s->own, event, missed, 0);
+}
+
 void ph__target_finish(ph__transfer *x) {
   ph__transfer_catch_up(x);
   if (x->uncertain || !x->ended || x->skipped_count)
-    PH_EACH(const ph__moving, s, &x->subscriptions, list)
-      if (s->own) ph__deliver_event(s->own, NULL, 1, 0);
-  PH_EACH(const ph__held, h, &x->held, list)
-    if (h->subscription->own) ph__deliver_event(h->subscription->own, h->event, h->missed, 0);
+    PH_EACH(const ph__moving, s, &x->subscriptions, list) pass_on(s, NULL, 1);
+  PH_EACH(const ph__held, h, &x->held, list) pass_on(h->subscription, h->event, h->missed);
   PH_EACH(const ph__moving, s, &x->subscriptions, list)
-    if (s->own && s->missed) ph__deliver_event(s->own, NULL, s->missed, 0);
+    if (s->missed) pass_on(s, NULL, s->missed);
+  ph_list fed;
+  ph_list_init(&fed);
+  ph_list_move(&fed, &x->fed);
+  PH_EACH(ph__transfer, relay, &fed, fed) relay->feeder = NULL;
   ph__transfer_free(x);
+  for (ph__transfer *relay; (relay = PH_POP(ph__transfer, &fed, fed));) ph__relay_check(relay);
 }
 
 static void time_out(ph_timer *t) {
   ph__target_finish(PH_CONTAINER(t, ph__transfer, timeout));
 }
 
-/* Relayed messages precede all that are held, so they go straight to the mailbox. */
+/* The entry of x for that subscriber; NULL: it has none. */
+static ph__moving *find_entry(const ph__transfer *x, const ph__topic *t, ph_pid subscriber) {
+  const ph__own *o = ph__member_find(x->ts, t, subscriber);
+  return o && o->moving && o->moving->transfer == x ? o->moving : NULL;
+}
+
+/* Relayed messages precede all that are held, so they are passed on at once. */
 static void deliver_relayed(const ph__transfer *x, const ph__transfer_message *m) {
   ph__topic *t = ph__topic_find(x->ts, m->name, m->name_len);
-  ph__own *o = t ? ph__member_find(x->ts, t, x->target) : NULL;
-  if (!o || !o->moving) return;
+  if (!t) return;
   ph_bytes *event = m->count ? NULL : ph__message_event(t, m->value, m->len);
-  ph__deliver_event(o, event, m->count ? m->count : 1, 0);
+  uint64_t missed = m->count ? m->count : 1;
+  const ph__moving *s = find_entry(x, t, x->target);
+  if (s) pass_on(s, event, missed);
+  if (s && s->own->proc->mailbox.count == (s->own->limit + 1) / 2) x->ts->ahead = true;
+  PH_EACH(const ph__transfer, relay, &x->fed, fed)
+    if ((s = find_entry(x, t, relay->key))) pass_on(s, event, missed);
   ph_bytes_unref(x->ts->sys->env, event);
-  if (o->proc->mailbox.count == (o->limit + 1) / 2) x->ts->ahead = true;
 }
 
 void ph__target_receive(ph_topics *ts, uint32_t from, const ph__transfer_message *m) {
-  ph__transfer *x = ph__is_hidden(m->target) ? NULL : ph__transfer_find(ts, m->target);
-  if (!x || x->relay != m->relay) return;
+  ph__transfer *x = ph__transfer_find(ts, m->target);
+  if (!x || x->is_relay || x->relay != m->relay) return;
   if (m->kind == PH__MOVE_MARK) {
     ph__transfer_catch_up(x);
     ph__transfer_unskip(x, from);
@@ -46,7 +66,36 @@ void ph__target_receive(ph_topics *ts, uint32_t from, const ph__transfer_message
   if (x->ended && !x->skipped_count) ph__target_finish(x);
 }
 
+/* ---- Feeding a relay */
+
+bool ph__target_feed(ph__transfer *x, ph__transfer *relay) {
+  bool has_process = !ph__is_hidden(x->target);
+  relay->feeder = x;
+  ph_list_push(&x->fed, &relay->fed);
+  PH_EACH(const ph__moving, s, &relay->subscriptions, list) {
+    bool is_moving = !has_process || find_entry(x, s->own->m.key.topic, x->target);
+    if (is_moving && !ph__transfer_add(x, s->own)) return false;
+  }
+  /* The relay gets a copy of what is held for the process. The copies are appended to the list. */
+  PH_EACH(const ph__held, h, &x->held, list) {
+    const ph__moving *s = h->subscription;
+    if (!s->own || s->onward) continue;
+    ph__transfer_hold(find_entry(x, s->own->m.key.topic, relay->key), h->event, h->missed);
+  }
+  PH_EACH(const ph__moving, s, &x->subscriptions, list)
+    if (s->own && !s->onward) find_entry(x, s->own->m.key.topic, relay->key)->missed += s->missed;
+  return true;
+}
+
 /* ---- Beginning */
+
+ph__transfer *ph__target_begin(ph_topics *ts, ph_pid target, ph_pid relay) {
+  ph__transfer *x = ph__transfer_new(ts, target, time_out, END_MS);
+  if (!x) return NULL;
+  x->relay = relay;
+  x->target = target;
+  return x;
+}
 
 /* The relay has these messages too, unless the source has handled them. */
 static void discard_unread(const ph__transfer *x, ph_proc *p) {
@@ -63,44 +112,35 @@ static void discard_unread(const ph__transfer *x, ph_proc *p) {
   }
 }
 
-/* The target's own subscription counts. Of the source's others, those of its `init` are left out:
- * the target's `init` has decided against them. */
-static int take_subscription(ph__transfer *x, ph_proc *p, ph_reader *in) {
+/* The target's `init` replaces the subscriptions that the source's `init` has made. Those that the
+ * source has made or changed later replace those of the target's `init`. */
+static int take_subscription(ph__transfer *x, ph_proc *p, ph__packed *from) {
   ph_topics *ts = x->ts;
-  ph_topic_options options = {0};
+  ph_topic_options options;
   const char *name;
-  const uint8_t *info;
   size_t n;
-  uint32_t fields;
-  uint64_t limit;
-  if (ph_r_array(in, &fields) || ph_r_str(in, &name, &n, PH_MAX_TOPIC) || !n ||
-      ph_r_uint(in, &limit) || ph_r_bool(in, &options.presence) ||
-      ph_r_bool(in, &options.initial) || ph_r_bin(in, &info, &options.n, PH_MAX_INFO) ||
-      (options.n && ph_value_check(info, options.n)))
-    return PH_EMALFORMED;
-  for (; fields > 5; fields--)
-    if (ph_r_skip(in)) return PH_EMALFORMED;
-  options.info = info;
-  options.limit = (size_t)limit;
+  int err = ph__packed_next(from, &name, &n, &options);
+  if (err) return err;
   const ph__topic *t = ph__topic_find(ts, name, n);
   ph__own *o = t ? ph__member_find(ts, t, p->pid) : NULL;
   if (!o && options.initial) return 0;
-  int rc = o ? 0 : ph_subscribe(ts, p, name, n, &options);
-  if (rc) return rc;
+  bool applies = !options.initial && (!o || o->initial);
+  if (applies && (err = ph_subscribe(ts, p, name, n, &options))) return err;
   o = ph__member_find(ts, ph__topic_find(ts, name, n), p->pid);
   return o->moving || ph__transfer_add(x, o) ? 0 : PH_ENOMEM;
 }
 
-static bool request_marks(ph__transfer *x) {
+static bool is_reachable(ph_topics *ts, ph_pid relay) {
+  const ph_nodeent *node = ph_sys_node_at(ts->sys, ph_id_node(relay));
+  return ph_id_node(relay) == PH_SELF || (node->peer && node->topics);
+}
+
+/* A node that has only just connected is asked too. It sends its marks once it is ready. */
+bool ph__target_request(ph__transfer *x) {
   ph_topics *ts = x->ts;
-  bool listed = ph__transfer_skip(x, PH_SELF);
-  PH_EACH(const ph__peer, p, &ts->peers, all) {
-    if (p->node->peer && p->moves)
-      listed = listed && ph__transfer_skip(x, p->node->index);
-    else if (p->node->peer)
-      x->uncertain = true;
-  }
-  if (!listed) return false;
+  if (!is_reachable(ts, x->relay) || !ph__transfer_skip(x, PH_SELF)) return false;
+  PH_EACH(const ph__peer, p, &ts->peers, all)
+    if (p->node->peer && !ph__transfer_skip(x, p->node->index)) return false;
   ph__transfer_message m = {.kind = PH__MOVE_REQUEST,
                             .relay = x->relay,
                             .target = x->target,
@@ -111,27 +151,27 @@ static bool request_marks(ph__transfer *x) {
   return true;
 }
 
-static bool is_reachable(ph_topics *ts, ph_pid relay) {
-  const ph_nodeent *node = ph_sys_node_at(ts->sys, ph_id_node(relay));
-  return ph_id_node(relay) == PH_SELF || (node->peer && node->topics && node->topics->moves);
-}
-
-int ph_topics_take_over(ph_topics *ts, ph_proc *p, ph_reader *in) {
-  uint32_t fields, count;
-  ph_pid relay;
-  if (ph_r_array(in, &fields)) return PH_EMALFORMED;
-  int rc = ph__read_pid(ts, in, &relay);
-  if (rc || ph_r_array(in, &count)) return rc ? rc : PH_EMALFORMED;
+static int take_subscriptions(ph_topics *ts, ph_proc *p, ph__packed *from) {
   ph__transfer *x = ph__transfer_find(ts, p->pid);
   if (x) ph__target_finish(x);
-  x = ph__transfer_new(ts, p->pid, time_out, END_MS);
+  x = ph__target_begin(ts, p->pid, from->relay);
   if (!x) return PH_ENOMEM;
-  x->relay = relay;
-  x->target = p->pid;
-  while (!rc && count-- > 0) rc = take_subscription(x, p, in);
-  if (!rc && is_reachable(ts, relay) && request_marks(x))
+  int err = 0;
+  while (!err && from->count > 0) err = take_subscription(x, p, from);
+  if (!err && ph__target_request(x))
     discard_unread(x, p);
   else
     ph__target_finish(x);
-  return rc;
+  return err;
+}
+
+void ph_topics_take_over(ph_topics *ts, ph_proc *p, const uint8_t *state, size_t n) {
+  ph__packed from;
+  char who[PH_PROC_TEXT];
+  int err = ph__packed_open(ts, state, n, &from);
+  if (err == PH_ENOTFOUND) return;
+  if (!err) err = take_subscriptions(ts, p, &from);
+  if (err)
+    ph_logf(ts->sys->env, PH_LOG_WARN, "%s could not take over its subscriptions: %s",
+            ph_proc_show(ts->sys, p->pid, who), ph_err_text(err));
 }

@@ -5,10 +5,12 @@
 #include "wire/writer.h"
 
 enum {
-  FRAME = 32 * 1024, /* bytes of changes after which a frame is sent */
-  FRAMES = 8,        /* sent before the first of them is confirmed */
-  MESSAGES = 100000, /* likewise: the node is slow */
-  ENDS = 100000      /* kept for nodes that are slow, beyond as many as there are subscribers */
+  FRAME = 32 * 1024,  /* bytes of changes after which a frame is sent */
+  FRAMES = 8,         /* sent before the first of them is confirmed */
+  MESSAGES = 100000,  /* likewise: the node is slow */
+  ENDS = 100000,      /* kept for nodes that are slow, beyond as many as there are subscribers */
+  SUPERSEDED = 10000, /* likewise: former infos */
+  SUPERSEDED_BYTES = 4 * 1024 * 1024
 };
 
 typedef struct ph__sent { /* messages to a topic, one after the other */
@@ -37,13 +39,22 @@ static void put_behind(ph__peer *p, ph_list *l) {
   ph_list_push(l->next, &p->place.list);
 }
 
+static size_t info_size(const ph__own *o) {
+  return o->m.info ? o->m.info->len : 0;
+}
+
 /* No node needs ends any more that all have confirmed. */
 static void forget_ends(ph_topics *ts, uint64_t upto) {
   while (!ph_list_empty(&ts->ended)) {
     ph__own *o = PH_CONTAINER(ts->ended.next, ph__own, m.at);
     if (o->log.number > upto) break;
-    ts->forgotten = o->log.number;
-    ts->ended_count--;
+    if (o->is_superseded) {
+      ts->superseded_count--;
+      ts->superseded_bytes -= info_size(o);
+    } else {
+      ts->forgotten = o->log.number;
+      ts->ended_count--;
+    }
     ph_list_remove(&o->m.at);
     ph__own_free(ts, o);
   }
@@ -66,6 +77,47 @@ static void forget_slow(ph_topics *ts) {
     p->told = p->acked = 0;
     p->frames = 0;
     p->synced = false;
+  }
+}
+
+static bool may_lack(const ph__peer *p, const ph__own *o) {
+  return p->session && p->acked < o->log.number;
+}
+
+static bool is_unconfirmed(const ph_topics *ts, const ph__own *o) {
+  PH_EACH(const ph__peer, p, &ts->peers, all)
+    if (may_lack(p, o)) return true;
+  return false;
+}
+
+/* Leaves a copy at the place of o in the log. It is forgotten like an end. False: no room. */
+static bool keep_superseded(ph_topics *ts, ph__own *o) {
+  bool has_room =
+      ts->superseded_count < SUPERSEDED + ts->own_count && ts->superseded_bytes < SUPERSEDED_BYTES;
+  ph__own *copy = has_room ? ph_zalloc(ts->sys->env, sizeof *copy) : NULL;
+  if (!copy) return false;
+  copy->is_superseded = true;
+  copy->m.key = o->m.key;
+  copy->m.key.topic->uses++;
+  copy->m.info = ph_bytes_ref(o->m.info);
+  copy->log.number = o->log.number;
+  ph_list_push(&o->log.list, &copy->log.list);
+  ph_list_push(&ts->ended, &copy->m.at);
+  ts->superseded_count++;
+  ts->superseded_bytes += info_size(copy);
+  return true;
+}
+
+static void owe(ph__crowd *c) {
+  if (ph_list_empty(&c->owed)) ph_list_push(&c->peer->owed, &c->owed);
+}
+
+void ph__tell_supersede(ph_topics *ts, ph__own *o) {
+  if (ph__is_hidden(o->m.key.pid) || !is_unconfirmed(ts, o) || keep_superseded(ts, o)) return;
+  PH_EACH(ph__crowd, c, &o->m.key.topic->crowds, topic) {
+    if (!may_lack(c->peer, o)) continue;
+    c->merged += 2; /* a "topic_joined" and its "topic_left" */
+    owe(c);
   }
 }
 
@@ -97,8 +149,7 @@ static int tell_changes(ph__peer *p) {
   ph__entry *last = &p->place, *e;
   ph_buf_reset(rows);
   while (ph_buf_size(rows) < FRAME && (e = after(ts, last))) {
-    const ph__own *o = PH_CONTAINER(e, ph__own, log);
-    if (p->moves || !ph__is_hidden(o->m.key.pid)) w_change(rows, o);
+    w_change(rows, PH_CONTAINER(e, ph__own, log));
     last = e;
   }
   bool more = after(ts, last) != NULL;
@@ -165,10 +216,10 @@ static int send_message(ph__crowd *c, const void *value, size_t n) {
   ph__topic *t = c->key.topic;
   ph_buf *b = &p->ts->buf;
   if (p->node->xoff || p->sent_count >= MESSAGES) return PH_EBUSY;
-  ph__sent *s = sent_at(p, t, c->missed);
+  ph__sent *s = sent_at(p, t, c->missed + c->merged);
   if (!s) return PH_ENOMEM;
   ph_buf_reset(b);
-  ph_w_array(b, 5);
+  ph_w_array(b, c->merged ? 6 : 5);
   ph_w_uint(b, PH_M_TOPIC_MESSAGE);
   ph_w_uint(b, p->session);
   ph_w_str(b, t->name->data, t->name->len);
@@ -177,12 +228,13 @@ static int send_message(ph__crowd *c, const void *value, size_t n) {
     ph_w_raw(b, value, n);
   else
     ph_w_nil(b);
+  if (c->merged) ph_w_uint(b, c->merged);
   int rc = ph__peer_send(p, b);
   if (rc == 0) {
     s->frames++;
-    s->messages += c->missed + (n > 0);
+    s->messages += c->missed + c->merged + (n > 0);
     p->sent_count++;
-    c->missed = 0;
+    c->missed = c->merged = 0;
     ph_list_remove(&c->owed);
   } else if (!s->frames) {
     sent_free(p, s);
@@ -192,7 +244,7 @@ static int send_message(ph__crowd *c, const void *value, size_t n) {
 
 void ph__tell_missed(ph__crowd *c, uint64_t n) {
   c->missed += n;
-  if (ph_list_empty(&c->owed)) ph_list_push(&c->peer->owed, &c->owed);
+  owe(c);
 }
 
 /* Changes go first: others hear of a subscriber before they hear what it says. */
@@ -275,7 +327,7 @@ void ph__tell_from(ph__peer *p, uint64_t session, uint64_t changes, uint64_t mes
 
 void ph__tell_end(ph__peer *p) {
   while (!ph_list_empty(&p->sent)) sent_free(p, PH_CONTAINER(p->sent.next, ph__sent, list));
-  while (!ph_list_empty(&p->owed)) PH_CONTAINER(ph_list_pop(&p->owed), ph__crowd, owed)->missed = 0;
+  for (ph__crowd *c; (c = PH_POP(ph__crowd, &p->owed, owed));) c->missed = c->merged = 0;
   ph_list_remove(&p->place.list);
   p->session = p->told = 0;
   ph__early_end(p);

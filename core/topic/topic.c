@@ -123,6 +123,7 @@ void ph__own_leave(ph__own *o) {
   ts->own_count--;
   ph__member_remove(ts, &o->m.key);
   ph__post_presence(t, "topic_left", &o->m);
+  ph__tell_supersede(ts, o);
   drop_data(o);
   if (o->moving) ph__moving_left(o->moving);
   o->moving = NULL;
@@ -183,7 +184,10 @@ static void note_change(ph_topics *ts, ph__own *o) {
 static void set_info(ph_topics *ts, ph__own *o, bool before, ph_bytes *info) {
   ph__topic *t = o->m.key.topic;
   bool same = before && ph__same_info(o->m.info, info);
-  if (before && !same) ph__post_presence(t, "topic_left", &o->m);
+  if (before && !same) {
+    ph__post_presence(t, "topic_left", &o->m);
+    ph__tell_supersede(ts, o);
+  }
   ph_bytes_unref(ts->sys->env, o->m.info);
   o->m.info = info;
   if (same) return;

@@ -25,6 +25,16 @@
 
 enum { PH_MAX_TOPIC = 255, PH_MAX_INFO = 64 * 1024, PH_TOPIC_LIMIT = 1000 };
 
+struct ph_topics;
+
+/* Tells how long a relay (move.h) is needed. An *owner* is a name that the instances of one process
+ * share, such as a child id. */
+typedef struct ph_relay_owners {
+  ph_bytes *(*name)(const ph_proc *p); /* NULL: it has no owner, or there is no memory */
+  /* True if an instance may still install the owner's last state. */
+  bool (*awaits_instance)(struct ph_topics *ts, const ph_bytes *owner);
+} ph_relay_owners;
+
 typedef struct ph_topics {
   ph_sys *sys;
   ph_index names;   /* ph__topic by name */
@@ -40,10 +50,11 @@ typedef struct ph_topics {
   ph_list log; /* ph__entry.list */
   ph_list ended;
   size_t own_count, ended_count;
-  uint64_t number;     /* of the last change */
-  uint64_t joined;     /* of the last change that added a subscriber */
-  uint64_t forgotten;  /* no end up to this one is in the log any more */
-  uint64_t sessions;   /* see ph__peer.asked */
+  size_t superseded_count, superseded_bytes; /* former infos in `ended`, which are no ends */
+  uint64_t number;                           /* of the last change */
+  uint64_t joined;                           /* of the last change that added a subscriber */
+  uint64_t forgotten;                        /* no end up to this one is in the log any more */
+  uint64_t sessions;                         /* see ph__peer.asked */
   bool may_be_cut_off; /* a lost node may have gone on publishing, and none has come since */
 
   /* early.c */
@@ -55,10 +66,11 @@ typedef struct ph_topics {
   bool ahead;          /* see ph_topics_ahead */
 
   /* move.h */
-  ph_list transfers;       /* ph__transfer.all */
-  ph_index transfer_index; /* the same, by key */
-  ph_list requests;        /* for marks that cannot be sent yet */
-  uint64_t relays;         /* created so far */
+  ph_list transfers;             /* ph__transfer.all */
+  ph_index transfer_index;       /* the same, by key */
+  ph_list requests;              /* for marks that cannot be sent yet */
+  uint64_t relays;               /* created so far */
+  const ph_relay_owners *owners; /* NULL: no process has one */
 } ph_topics;
 
 typedef struct ph_topic_options {
@@ -85,11 +97,19 @@ void ph_publish(ph_topics *ts, const char *name, size_t n, const void *value, si
  * messages in the cache. */
 bool ph_topics_ahead(ph_topics *ts);
 
-/* Moves (move.h). ph_topics_hand_over appends one packed value with the subscriptions of p. The
- * process that is given that value takes them over, with the messages that p has not read. */
+/* Moves (move.h). A packed state may be followed by a map, whose entry PH_SUBSCRIPTIONS_KEY holds
+ * the subscriptions. ph_topics_hand_over appends that entry's value. The process that is given the
+ * state takes them over, with the messages that p has not read. That works only once. */
+enum { PH_SUBSCRIPTIONS_KEY = 1 };
 bool ph_is_subscriber(const ph_proc *p);
 int ph_topics_hand_over(ph_topics *ts, const ph_proc *p, ph_buf *out) PH_MUST_CHECK;
-int ph_topics_take_over(ph_topics *ts, ph_proc *p, ph_reader *in) PH_MUST_CHECK;
+void ph_topics_take_over(ph_topics *ts, ph_proc *p, const uint8_t *state, size_t n);
+/* Moves the relay of a state to this node, because its own node leaves. Returns the state that
+ * replaces the given one. NULL: the state has no subscriptions, or the relay stays where it is. */
+ph_bytes *ph_topics_adopt(ph_topics *ts, ph_bytes *owner, const ph_bytes *state);
+/* True if a relay that no successor has asked yet has an owner which passes the test. */
+bool ph_topics_has_idle_relay(const ph_topics *ts, bool (*test)(void *ctx, const ph_bytes *owner),
+                              void *ctx);
 /* For a process that saves its state: ph_topics_save appends such a value, which stays the same
  * while the subscriptions do. The messages are kept from ph_topics_saver_ends on. `interrupted`:
  * the process has read a message whose effect is not in its last save. */

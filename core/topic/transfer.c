@@ -18,6 +18,7 @@ ph__transfer *ph__transfer_new(ph_topics *ts, ph_pid key, void (*timeout)(ph_tim
   x->key = key;
   ph_list_init(&x->subscriptions);
   ph_list_init(&x->held);
+  ph_list_init(&x->fed);
   ph_timer_init(&x->timeout, timeout);
   if (ph_timer_start(&s->timers, &x->timeout, ph_due(s->env, ms)) ||
       ph_index_put(&ts->transfer_index, ph_hash64(key), x)) {
@@ -34,6 +35,7 @@ bool ph__transfer_add(ph__transfer *x, ph__own *o) {
   if (!s) return false;
   s->transfer = x;
   s->own = o;
+  s->onward = o->moving;
   o->moving = s;
   ph_list_push(&x->subscriptions, &s->list);
   return true;
@@ -46,9 +48,14 @@ void ph__transfer_free(ph__transfer *x) {
     ph_bytes_unref(env, h->event);
   for (ph__moving *s; (s = PH_POP(ph__moving, &x->subscriptions, list)); ph_free(env, s)) {
     if (!s->own) continue;
-    s->own->moving = NULL;
-    if (ph__is_hidden(s->own->m.key.pid)) ph__own_leave(s->own);
+    if (x->is_relay)
+      ph__own_leave(s->own);
+    else
+      s->own->moving = s->onward;
   }
+  if (x->is_relay) ph_list_remove(&x->fed);
+  for (ph__transfer *relay; (relay = PH_POP(ph__transfer, &x->fed, fed));) relay->feeder = NULL;
+  ph_bytes_unref(env, x->owner);
   ph_timer_stop(&ts->sys->timers, &x->timeout);
   ph_index_remove(&ts->transfer_index, ph_hash64(x->key), x);
   ph_list_remove(&x->all);
@@ -66,6 +73,10 @@ static uint32_t *find_skipped(const ph__transfer *x, uint32_t node) {
   for (size_t i = 0; i < x->skipped_count; i++)
     if (x->skipped[i] == node) return &x->skipped[i];
   return NULL;
+}
+
+bool ph__transfer_skips(const ph__transfer *x, uint32_t node) {
+  return find_skipped(x, node) != NULL;
 }
 
 bool ph__transfer_skip(ph__transfer *x, uint32_t node) {
@@ -104,9 +115,12 @@ void ph__transfer_hold(ph__moving *s, ph_bytes *event, uint64_t missed) {
 }
 
 void ph__moving_take(ph__moving *s, uint32_t from, ph_bytes *event, uint64_t missed) {
-  if (!find_skipped(s->transfer, from)) ph__transfer_hold(s, event, missed);
+  if (find_skipped(s->transfer, from)) return;
+  if (s->onward && find_skipped(s->onward->transfer, from)) return;
+  ph__transfer_hold(s, event, missed);
 }
 
 void ph__moving_left(ph__moving *s) {
   s->own = NULL;
+  s->onward = NULL;
 }

@@ -150,6 +150,126 @@ describe("a subscriber that moves", function()
   end)
 end)
 
+describe("a subscriber whose move is delayed or repeated", function()
+  local function gap_free(count) return { last = count, gaps = 0, missed = 0 } end
+
+  -- `counter.opening` delays the starts on a node, and `counter.failures` makes so many fail.
+  local function start_hub(strategy)
+    local counter = { failures = 0 }
+    package.loaded.counter = counter
+    function counter.start()
+      counter.failures = counter.failures - 1
+      if counter.failures >= 0 then return nil, "busy" end
+      if counter.opening then phub.process.sleep(counter.opening) end
+      return phub.gen_server.start_link(counter)
+    end
+    function counter.init()
+      phub.topic.subscribe("numbers", { info = "online" })
+      return { last = 0, gaps = 0, missed = 0 }
+    end
+    function counter.handle_call(state, info)
+      if info then phub.topic.subscribe("numbers", { info = info }) end
+      return state
+    end
+    function counter.handle_info(state, message)
+      if message[1] == "topic_missed" then
+        state.missed = state.missed + message[3]
+        return
+      end
+      if message[3] ~= state.last + 1 then state.gaps = state.gaps + 1 end
+      state.last = message[3]
+    end
+    assert(phub.start_link { hub_id = "h", migration_strategy = phub.strategy.migration[strategy] { handover = true } })
+  end
+
+  local function start_cluster(options)
+    local cluster = testing.cluster { nodes = options.nodes or 2, delays = { network = options.delay or 1 } }
+    for i = 1, options.hubs or #cluster do cluster[i]:run(start_hub, options.strategy or "cold_swap") end
+    cluster:settle()
+    cluster[2]:run(function(durable)
+      assert(phub.call("h", { id = "c", start = { "counter", "start" }, durable = durable }, false))
+      assert(phub.migrate_child("h", "c", phub.node.self()))
+    end, options.durable)
+    cluster:sleep(100)
+    return cluster
+  end
+
+  local function publish(count, pause)
+    phub.process.spawn(function()
+      for i = 1, count do
+        phub.topic.publish("numbers", i)
+        phub.process.sleep(pause)
+      end
+    end)
+  end
+  local function move_here() phub.process.spawn(phub.migrate_child, "h", "c", phub.node.self()) end
+  local function set(key, value) package.loaded.counter[key] = value end
+  local function state() return assert(phub.call("h", "c", false)) end
+
+  for _, durable in ipairs { false, true } do
+    it("misses nothing during a start of 25 s" .. (durable and ", if it is durable" or ""), function()
+      local cluster <close> = start_cluster { durable = durable }
+      cluster[1]:run(set, "opening", 25000)
+      cluster[1]:run(publish, 100, 300)
+      cluster[1]:run(move_here)
+      cluster:sleep(31000)
+      assert.same(gap_free(100), cluster[1]:run(state))
+    end)
+  end
+
+  for _, trouble in ipairs { { "failures", 3 }, { "opening", 25000 } } do
+    it("misses nothing when its node leaves long before it runs again: " .. trouble[1], function()
+      local cluster <close> = start_cluster {}
+      cluster[1]:run(set, table.unpack(trouble))
+      cluster[1]:run(publish, 300, 100)
+      cluster:sleep(500)
+      cluster[2]:stop()
+      cluster:sleep(31000)
+      assert.same(gap_free(300), cluster[1]:run(state))
+    end)
+  end
+
+  it("misses nothing when it moves on while a slow node delays its last move", function()
+    local cluster <close> = start_cluster { nodes = 3, hubs = 2 }
+    cluster[1]:run(publish, 200, 5)
+    cluster:sleep(100)
+    cluster[3]:pause()
+    for _, i in ipairs { 1, 2, 1 } do
+      cluster[i]:run(move_here)
+      cluster:sleep(100)
+    end
+    cluster[3]:resume()
+    cluster:sleep(3000)
+    assert.same(gap_free(200), cluster[1]:run(state))
+  end)
+
+  it("is not told of a gap when a node connects during its move", function()
+    for after = 0, 15 do
+      local cluster <close> = start_cluster { delay = 2 }
+      cluster[1]:run(function()
+        phub.process.spawn(function()
+          phub.process.sleep(10)
+          phub.migrate_child("h", "c", phub.node.self())
+        end)
+      end)
+      cluster:sleep(after * 2)
+      cluster:add()
+      cluster:sleep(3000)
+      assert.same(gap_free(0), cluster[1]:run(state))
+    end
+  end)
+
+  it("keeps the info that it has set after init", function()
+    local cluster <close> = start_cluster { strategy = "hot_swap" }
+    cluster[1]:run(function() assert(phub.call("h", "c", "away")) end)
+    for i = 1, 2 do
+      cluster[i]:run(move_here)
+      cluster:sleep(1000)
+      assert.same({ "away" }, cluster[1]:run(subscriber_infos))
+    end
+  end)
+end)
+
 describe("a subscriber that traps exits", function()
   for _, strategy in ipairs { "hot_swap", "cold_swap" } do
     it("handles an unread message in only one instance: " .. strategy, function()

@@ -7,6 +7,7 @@
  *
  * A leaving node does not wait for a slow start. It commits early, and this node then has the child
  * as if it restarted here with its state. */
+#include "hub/children/subscriptions.h"
 #include "hub/internal.h"
 #include "hub/moves/defaults.h"
 
@@ -131,6 +132,7 @@ static bool was_active(const ph_move *m) {
 static void run(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
   if (!m->state || m->err) ph__own_fact(c)->since = ph__clock(h);
+  ph__subscriptions_install(m);
   ph__state_release(m);
   ph_hold(c->proc, false);
   if (ph__own_fact(c)->role || was_active(m))
@@ -158,6 +160,7 @@ static void adopt(ph_hub *h, ph_move *m) {
   else if (m->from_standby)
     ph__role_mark_standby(m->child);
   ph__move_enters(m, PH_MV_RESTART, m->step);
+  ph__subscriptions_adopt(m);
   ph__child_tell(m->child);
   ph__fence(h, &m->fence, PH_ACTORS, adopted);
 }

@@ -27,10 +27,6 @@ static void answer(lph_ctx *ctx, ph_ref from, ph_msg *m) {
   lph_handover_failed(ctx, from, ph_bytes_ref(ph_reason_get(ctx->sys, PH_REASON_NOMEM)));
 }
 
-/* Only one value may follow the state: the map of timers by name. The subscriptions are its last
- * entry, under a key that is no string. Older releases stop reading timers there. */
-enum { SUBSCRIPTIONS_KEY = 1 };
-
 /* Makes room for one more entry in the map that begins at that offset, or begins a map there. */
 static void extend_map(ph_buf *b, size_t at) {
   ph_reader entries;
@@ -47,18 +43,20 @@ static void extend_map(ph_buf *b, size_t at) {
   ph_buf_deinit(&copy);
 }
 
-/* Appends the server's timers and subscriptions to its packed state. */
+/* Appends the server's timers and subscriptions to its packed state. Only one value may follow the
+ * state: the map of timers by name. The subscriptions are its last entry, under a key that is no
+ * string. */
 static int pack_attachments(lua_State *L, lph_proc *lp, ph_buf *b) {
   size_t at = ph_buf_size(b);
   lph_timers_pack(L, lp, b);
   if (b->oom || !ph_is_subscriber(lp->p)) return 0;
   extend_map(b, at);
-  ph_w_uint(b, SUBSCRIPTIONS_KEY);
+  ph_w_uint(b, PH_SUBSCRIPTIONS_KEY);
   return ph_topics_hand_over(&lph_proc_ctx(lp)->node->topics, lp->p, b);
 }
 
 int lph_save_subscriptions(lph_proc *lp) {
-  static const uint8_t packed_key = SUBSCRIPTIONS_KEY; /* a positive fixint */
+  static const uint8_t packed_key = PH_SUBSCRIPTIONS_KEY; /* a positive fixint */
   lph_ctx *ctx = lph_proc_ctx(lp);
   ph_key key = {&packed_key, 1};
   if (!ph_is_subscriber(lp->p)) return ph_hub_record(lp->p, key, (ph_key){NULL, 0});
@@ -74,30 +72,6 @@ void lph_keep_subscriptions(const lph_proc *lp) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   if (ctx->closing || !lp->p->saves || !ph_is_subscriber(lp->p)) return;
   ph_topics_saver_ends(&ctx->node->topics, lp->p, lp->unsaved || (lp->task && lp->task->request));
-}
-
-/* true: `in` stands at the subscriptions */
-static bool find_subscriptions(ph_reader *in) {
-  uint32_t count;
-  ph_token key;
-  if (ph_r_skip(in) || ph_r_map(in, &count)) return false;
-  for (; count > 0 && ph_r_next(in, &key) == 0; count--) {
-    if (key.type == PH_T_UINT && key.u == SUBSCRIPTIONS_KEY) return true;
-    if (ph_r_skip(in)) break;
-  }
-  return false;
-}
-
-static void take_subscriptions(lph_proc *lp, const ph_msg *m) {
-  lph_ctx *ctx = lph_proc_ctx(lp);
-  ph_reader in;
-  ph_reader_init(&in, m->data, m->len);
-  if (!find_subscriptions(&in)) return;
-  int err = ph_topics_take_over(&ctx->node->topics, lp->p, &in);
-  char who[PH_PROC_TEXT];
-  if (err)
-    ph_logf(ctx->env, PH_LOG_WARN, "%s could not take over its subscriptions: %s",
-            ph_proc_show(ctx->sys, lp->p->pid, who), ph_err_text(err));
 }
 
 void lph_hand_over(lph_proc *lp, lua_State *L, int idx, ph_ref from) {
@@ -127,7 +101,10 @@ void lph_hand_over(lph_proc *lp, lua_State *L, int idx, ph_ref from) {
 
 void lph_handed_over(lph_proc *lp, const ph_msg *m) {
   lph_ctx *ctx = lph_proc_ctx(lp);
-  bool is_takeover = m->cls == PH_C_ALTER && !lp->p->saves;
-  if (m->ref || is_takeover) take_subscriptions(lp, m); /* a merge's survivor has its own */
+  /* A merge's survivor has its own subscriptions. A server that moves gets them from its hub, once
+   * the move cannot fail any more. */
+  bool is_restore = m->ref && lp->p->saves;
+  bool is_takeover = !m->ref && m->cls == PH_C_ALTER && !lp->p->saves;
+  if (is_restore || is_takeover) ph_topics_take_over(&ctx->node->topics, lp->p, m->data, m->len);
   if (m->ref) answer(ctx, m->ref, ph_msg_bytes(ctx->sys, PH_C_REPLY, NULL, 0));
 }
