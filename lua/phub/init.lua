@@ -3,6 +3,7 @@
 -- A positional argument of a wrong type raises; everything else that goes wrong is `nil, err`. The
 -- functions that take a hub are in hub.lua.
 require "phub.internal.lua_version"
+require "phub.internal.libraries"
 local core = require "phub.core"
 require "phub.internal.error"
 local advice = require "phub.internal.advice"

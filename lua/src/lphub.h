@@ -64,8 +64,11 @@ bool lph_is_callable(lua_State *L, int idx);
 /* Raises an argument error unless it is callable. */
 void lph_check_callable(lua_State *L, int arg);
 
-/* A state with the allocator of luaL_newstate gets a faster one, unless PHUB_MALLOC=libc is in the
- * environment; one that brought its own keeps it (memory.c). */
+/* Gives a state of luaL_newstate that phub has made a faster allocator, unless PHUB_MALLOC=libc is
+ * in the environment. A state that has another allocator keeps it (memory.c). */
+void lph_memory_replace(lua_State *L);
+/* The same for a host's state, but only in the standalone interpreter or with PHUB_MALLOC=mimalloc.
+ * Another host may later set an allocator that expects the blocks of malloc. */
 void lph_memory_open(lua_State *L);
 /* Pushes the string of `len` bytes that stand in a block of malloc's behind LPH_STRING_HEAD others,
  * where one more has room. true: a large one, which has taken the block and was not copied. The

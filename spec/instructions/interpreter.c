@@ -3,6 +3,7 @@
 #include <lauxlib.h>
 #include <lualib.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <valgrind/callgrind.h>
 
 /* Replaces Lua's function. Simulated nodes preempt with a hook that slows down every bytecode,
@@ -27,6 +28,7 @@ static int end_count(lua_State *L) {
 int main(int argc, char **argv) {
   lua_State *L = luaL_newstate();
   if (!L || argc < 2) return 2;
+  setenv("PHUB_MALLOC", "mimalloc", 0); /* as in the standalone interpreter */
   luaL_openlibs(L);
   lua_register(L, "begin_count", begin_count);
   lua_register(L, "end_count", end_count);

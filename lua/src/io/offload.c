@@ -112,6 +112,7 @@ static int call(lua_State *L) {
   const lph_pool *p = lua_touserdata(L, 2);
   ph_reader r;
   if (lua_getglobal(L, LUA_LOADLIBNAME) == LUA_TNIL) {
+    lph_memory_replace(L);
     luaL_openlibs(L);
     lph_command_open(L, &p->signals);
   }

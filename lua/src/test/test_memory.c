@@ -154,5 +154,6 @@ int main(void) {
       cmocka_unit_test(userdata_is_aligned_as_without_phub),
       cmocka_unit_test(a_large_string_takes_the_block_where_its_bytes_stand),
   };
+  setenv("PHUB_MALLOC", "mimalloc", 0); /* this program is a host */
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

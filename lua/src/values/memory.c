@@ -9,6 +9,8 @@
  * 8. Userdata comes from malloc, because C libraries may keep there what needs 16. So do large
  * blocks: the system moves their pages when they grow, where mimalloc would copy them. */
 #include <dlfcn.h>
+#include <errno.h>
+#include <limits.h>
 #include <mimalloc.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -26,7 +28,8 @@ static _Thread_local struct {
   bool taken;
 } offer;
 
-static lua_Alloc stock_alloc; /* what luaL_newstate gives a state; NULL: every state keeps it */
+static lua_Alloc stock_alloc;  /* what luaL_newstate gives a state; NULL: every state keeps it */
+static bool replaces_in_hosts; /* not only in the states that phub has made */
 
 /* Only of the C library's malloc is the alignment known: one that was linked or preloaded instead
  * may align small blocks to 8. Such a one was chosen for its speed or its checks, and stays. */
@@ -36,9 +39,32 @@ static bool has_libc_malloc(void) {
          of_malloc.dli_fbase == of_libc.dli_fbase;
 }
 
-static void find_stock(void) {
+static bool is_chosen(const char *allocator) {
   const char *chosen = getenv("PHUB_MALLOC");
-  if (chosen && strcmp(chosen, "libc") == 0) return;
+  return chosen && strcmp(chosen, allocator) == 0;
+}
+
+/* lua, lua5.4, lua54 or lua-5.4 */
+static bool names_interpreter(const char *path) {
+  const char *slash = strrchr(path, '/');
+  const char *name = slash ? slash + 1 : path;
+  if (strncmp(name, "lua", 3) != 0) return false;
+  const char *version = name + 3;
+  return version[strspn(version, "0123456789.-")] == '\0';
+}
+
+static bool is_standalone_interpreter(void) {
+  char path[PATH_MAX];
+  if (names_interpreter(program_invocation_name)) return true;
+  ssize_t length = readlink("/proc/self/exe", path, sizeof path - 1);
+  if (length < 0) return false;
+  path[length] = '\0';
+  return names_interpreter(path);
+}
+
+static void find_stock(void) {
+  if (is_chosen("libc")) return;
+  replaces_in_hosts = is_chosen("mimalloc") || is_standalone_interpreter();
   if (sizeof(void *) < 8 || !has_libc_malloc()) return; /* 32 bits: malloc may align to 8 */
   lua_State *L = luaL_newstate();
   if (!L) return;
@@ -107,9 +133,18 @@ bool lph_push_block(lua_State *L, char *block, size_t len) {
   return offer.taken;
 }
 
-void lph_memory_open(lua_State *L) {
+static void find_stock_once(void) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
-  void *ud;
   pthread_once(&once, find_stock);
+}
+
+void lph_memory_replace(lua_State *L) {
+  void *ud;
+  find_stock_once();
   if (stock_alloc && lua_getallocf(L, &ud) == stock_alloc) lua_setallocf(L, allocate, ud);
+}
+
+void lph_memory_open(lua_State *L) {
+  find_stock_once();
+  if (replaces_in_hosts) lph_memory_replace(L);
 }
