@@ -33,6 +33,8 @@ typedef struct ph_hub_host {
   /* May this durable server fall asleep? Then *wake_at is when its earliest timer is due, in ms of
    * the wall clock; UINT64_MAX: it has none. NULL: none ever may. */
   bool (*is_idle)(void *ctx, ph_proc *p, uint64_t *wake_at);
+  /* Is this process a server that has begun a callback, and not ended it? NULL: none ever is. */
+  bool (*is_in_callback)(const ph_proc *p);
   /* Another node has taken this one's place: ph_hub_free this hub, now. NULL: done without it. */
   void (*end)(void *ctx, struct ph_hub *hub);
   /* Who has a vote under majority_quorum: to be kept for the next start. False: it could not be,

@@ -168,6 +168,9 @@ static void timer_fires(ph_timer *t) {
   case PH_USE_READING:
     if (!ph__once_waits_for_step(h, c)) ph__child_looks(c);
     return;
+  case PH_USE_CALLBACK:
+    ph__last_callback_timeout(h, c);
+    return;
   case PH_USE_SHUTDOWN:
     if (ph__once_waits_for_step(h, c)) return;
     if (kill_process(h, c)) (void)!ph__child_set_timer(c, PH_USE_SHUTDOWN, VERDICT_MS);
@@ -692,7 +695,8 @@ static void show_child(const void *owner, char *out, size_t size) {
 }
 
 static void child_marked(void *owner) {
-  if (!ph__saved_merged(owner)) ph__child_read(owner, true);
+  if (ph__last_callback_end_wait(owner) || ph__saved_merged(owner)) return;
+  ph__child_read(owner, true);
 }
 
 static void return_late_mail(void *owner) {
@@ -788,9 +792,11 @@ void ph__child_ends(ph_hub *h, ph_child *c) {
   if (has_handed_over && c->proc->handover == PH_HANDS_CALLS) drop_moved_messages(h, c->proc);
   /* Its state has gone: what it answers would be lost. Or it begins anew once there is a quorum. */
   if (c->proc->held || ph__partitioned(&h->self)) ph__mail_back(h, c, ph__partitioned(&h->self));
+  if (has_handed_over) ph__child_read(c, true);
   ph_hold(c->proc, false);
   ph__child_becomes(c, PH_CH_STOPPING);
-  if (!ph__child_reads(h, c)) ph__child_signal(h, c);
+  bool is_delayed = !has_handed_over && (ph__child_reads(h, c) || ph__last_callback_await(h, c));
+  if (!is_delayed) ph__child_signal(h, c);
 }
 
 static void drop_move(ph_child *c) {
@@ -812,6 +818,7 @@ void ph__child_stop(ph_hub *h, ph_child *c) {
   if (c->state != PH_CH_COMMITTING) drop_move(c);
   switch ((ph_child_state)c->state) {
   case PH_CH_STOPPING: /* it may have been given time */
+    ph__last_callback_review(h, c);
     if (c->proc && has_lapsed(h) && kill_process(h, c)) ph__child_allow_time(c, VERDICT_MS);
     return;
   case PH_CH_STARTING:

@@ -105,7 +105,7 @@ static const struct {
                         .next = TO(PARKED) | TO(QUEUED) | TO(BACKOFF) | TO(ASLEEP),
                         .process = HAS_PROCESS,
                         .then = OPEN_OR_THERE | THEN(HERE) | THEN(SLEEP) | THEN(NONE),
-                        .timer_uses = USE(SHUTDOWN) | USE(READING)},
+                        .timer_uses = USE(SHUTDOWN) | USE(READING) | USE(CALLBACK)},
     [PH_CH_BACKOFF] = {.name = "backoff",
                        .logged = "waits before it starts again",
                        .next = TO(QUEUED) | TO(HOLDING) | TO(PARKED) | TO(ASLEEP),

@@ -49,6 +49,7 @@ typedef enum ph_timer_use {
   PH_USE_START_LIMIT, /* a start function that delays a leave or a replica is abandoned */
   PH_USE_STAY,        /* the process may defer a move no longer (stay.c) */
   PH_USE_READING,     /* checks whether the process still reads its messages (last.c) */
+  PH_USE_CALLBACK,    /* a move waits no longer for a callback (last_callback.c) */
   PH_USE_SHUTDOWN,    /* the process is killed */
   PH_USE_BACKOFF,     /* the child starts again after a failure */
   PH_USE_DEFERRAL,    /* the child starts again after it has waited for another holder */
@@ -260,6 +261,14 @@ void ph__instance_ending(void *child, const ph_bytes *reason, bool is_final); /*
 void ph__instance_commits_end(ph_child *c); /* a final end, whatever its `restart` */
 /* True if the exit ends the child for good. The child still has the process. */
 bool ph__instance_exited(ph_child *c, const ph_bytes *reason);
+
+/* ---- last_callback.c */
+/* The child has become STOPPING. True: its signal follows when its running callback has ended. */
+bool ph__last_callback_await(ph_hub *h, ph_child *c);
+bool ph__last_callback_end_wait(ph_child *c); /* sends that signal; false: nothing has waited */
+/* Ends or shortens the wait after a stop, fencing, the loss of the quorum or the node's leave. */
+void ph__last_callback_review(ph_hub *h, ph_child *c);
+void ph__last_callback_timeout(ph_hub *h, ph_child *c);
 
 /* ---- last.c */
 /* A step. Nobody takes them over: so they read what was accepted for them, and then end. */

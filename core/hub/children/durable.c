@@ -441,6 +441,7 @@ void ph__saved_look(ph_hub *h, ph_child *c) {
   default:
     break;
   }
+  ph__last_callback_review(h, c);
   if (ph__reads_in_vain(c)) ph__saver_fail_readers(s, PH_EINCOMPATIBLE);
   ph__sleep_look(c);
   if (s->waits) look_at_waiting(c, s);

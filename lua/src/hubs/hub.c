@@ -216,6 +216,7 @@ void lph_hub_host(lph_ctx *ctx, ph_hub_host *out) {
   out->abandon = lph_child_abandon;
   out->waiting = lph_children_waiting;
   out->is_idle = lph_server_is_idle;
+  out->is_in_callback = lph_server_is_in_callback;
   out->event = lph_hook_event;
 }
 

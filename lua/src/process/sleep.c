@@ -19,3 +19,7 @@ bool lph_server_is_idle(void *ctx, ph_proc *p, uint64_t *wake_at) {
   if (save) ph_deliver(p, save);
   return false;
 }
+
+bool lph_server_is_in_callback(const ph_proc *p) {
+  return p->bh == &lph_server_bh && ((const lph_proc *)p->data)->task != NULL;
+}
