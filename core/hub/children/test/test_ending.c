@@ -127,6 +127,43 @@ static void a_process_that_ends_with_its_new_state_has_ended(void **state) {
   hs_free(s);
 }
 
+static void ignore_drain(ph_drain *d) {
+  (void)d;
+}
+
+static bool has_sent_state(hs *s, void *node) {
+  const ph_move *m = ph__move_of(hs_row(s, *(const int *)node, 0)->child);
+  return m && m->step == PH_AWAITS_PREPARED;
+}
+
+/* The busy node delays TAKEN beyond `retention`. The old node must not resume the child then. */
+static void a_process_that_ends_with_its_new_state_has_ended_beside_a_busy_node(void **state) {
+  (void)state;
+  hs *s = hs_new(4);
+  hs_op op;
+  int homes[3];
+  hs_database(s, 4);
+  hs_strategy(s, PH_MIGRATION, "hot_swap handover=true retention=100");
+  hs_form(s, 3);
+  assert_int_equal(hs_homes(s, "c0", 2, 0, 3, homes), 3);
+  assert_int_equal(hs_start(s, 0, &op, 0, 1, "slow", "transient"), 0);
+  hs_op_wait(s, &op, 10000);
+  hs_op_end(&op);
+  ph_drain drain = {.done = ignore_drain};
+  assert_int_equal(ph_hub_drain(s->n[homes[0]].hub, PH_NEVER, &drain), 0);
+  assert_true(hs_until(s, has_sent_state, &homes[0], 10000));
+
+  hs_kid *k = PH_FIRST(hs_kid, &s->n[homes[1]].kids, list);
+  k->proc->handover = PH_HANDS_MESSAGES;
+  ph_hold(k->proc, false);
+  k->exits = true;
+  hs_away(s, homes[2], 500);
+  hs_ms(s, 60000);
+  assert_int_equal(s->running, 0);
+  assert_int_equal(s->starts[0], 2);
+  hs_free(s);
+}
+
 static void a_child_that_ends_as_it_departs_has_ended(void **state) {
   (void)state;
   hs *s = move_until("hot_swap handover=true", PH_FACT_ARRIVING);
@@ -256,6 +293,7 @@ int main(void) {
       cmocka_unit_test(an_end_in_a_database_counts_although_the_quorum_is_lost),
       cmocka_unit_test(a_child_that_ends_as_it_arrives_has_ended),
       cmocka_unit_test(a_process_that_ends_with_its_new_state_has_ended),
+      cmocka_unit_test(a_process_that_ends_with_its_new_state_has_ended_beside_a_busy_node),
       cmocka_unit_test(a_child_that_ends_as_it_departs_has_ended),
       cmocka_unit_test(a_child_that_holds_its_row_ends_although_its_next_instance_runs),
       cmocka_unit_test(a_child_that_moves_on_before_it_holds_its_row_ends),
