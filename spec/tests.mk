@@ -13,6 +13,7 @@
 #   make year [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [EVENTS=a,b] [TRACE=1] [SHRINK=seconds]   lives of an application
 #   make year-breakages [BREAKAGE=name] [ALL=1]   bugs that those lives have to find
 #   make plain [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [SKIP=a,b] [TRACE=1]   random programs over processes and hubs
+#   make pairs [SEED=s] [SAMPLE=n]   pairs of events in the life of a child that moves
 #   make fuzz SECONDS=n     libFuzzer on what comes from peers (fuzz-smoke, fuzz-corpus)
 #   make shapes mixed       compatibility with the previous release
 #   make bench [N=1000] [AGAINST=revision]   measurements; doc/dev/bench.md
@@ -25,7 +26,7 @@ VALGRIND ?=
 .PHONY: test test-all durations ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
 DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year% plain,run cmocka test) \
-  $(call needed_by,objects fuzz% sim% shapes,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
+  $(call needed_by,objects fuzz% sim% shapes pairs,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
 
@@ -317,6 +318,14 @@ sim: $(B)/sim
 sim-profiles: $(B)/sim
 	@echo "seeds from $(SEED)"
 	@$(B)/sim profiles $(SEED) $(SEEDS)
+
+# All pairs of events for the configuration that SEED selects, and SAMPLE pairs for each configuration.
+SAMPLE ?= 600
+.PHONY: pairs
+pairs: $(call test_bin,core/hub/children/test/test_pairs.c)
+	@echo "seed $(SEED)"
+	@ALL_PAIRS=$(SEED) $<
+	@PHUB_SPEC_SEED=$(SEED) SAMPLE=$(SAMPLE) $<
 
 # Generated lives of an application, on simulated nodes (spec/year).
 .PHONY: year year-breakages

@@ -161,6 +161,7 @@ typedef struct slow {
   ph_number num;
   int id;
   bool never;
+  hs_slow_start plan;
 } slow;
 
 static void slow_end(slow *w, ph_pid pid) {
@@ -184,7 +185,7 @@ void hs_starts_forget(hs_node *n, const ph_hub *hub) {
 
 static void slow_ready(ph_timer *t) {
   slow *w = PH_CONTAINER(t, slow, timer);
-  slow_end(w, kid_new(w->n, w->id, 's', w->spec, w->num));
+  slow_end(w, w->plan.fails ? 0 : kid_new(w->n, w->id, 's', w->spec, w->num));
 }
 
 int hs_id_of(const char *id, size_t n) {
@@ -231,10 +232,11 @@ static void host_start(void *ctx, ph_hub *hub, const char *id, size_t len, const
     }
     *w = (slow){
         .n = n, .hub = hub, .token = token, .spec = spec, .num = num, .id = i, .never = f == 'n'};
+    w->plan = hooks->plan_start ? hooks->plan_start(hooks->ctx, n)
+                                : (hs_slow_start){.ms = n->s->slow_start_ms};
     ph_timer_init(&w->timer, slow_ready);
     ph_list_push(&n->slow, &w->list);
-    if (f == 's' &&
-        ph_timer_start(&n->node.sys.timers, &w->timer, ph_due(&n->env, n->s->slow_start_ms)))
+    if (f == 's' && ph_timer_start(&n->node.sys.timers, &w->timer, ph_due(&n->env, w->plan.ms)))
       slow_end(w, 0);
     return;
   }
@@ -253,7 +255,9 @@ static void host_abandon(void *ctx, ph_hub *hub, uint64_t token) {
   hs_node *n = ctx;
   PH_EACH(slow, w, &n->slow, list) {
     if (w->hub != hub || w->token != token) continue;
-    if (w->never && ph_timer_start(&n->node.sys.timers, &w->timer, 0)) slow_end(w, 0);
+    if (w->plan.can_be_abandoned) w->plan.fails = true;
+    bool ends_now = w->never || w->plan.can_be_abandoned;
+    if (ends_now && ph_timer_start(&n->node.sys.timers, &w->timer, 0)) slow_end(w, 0);
     return;
   }
 }

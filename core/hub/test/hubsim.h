@@ -98,6 +98,13 @@ typedef struct hs_kid { /* a child's process */
 
 struct hs_op;
 
+/* How one call of the start function `slow` goes. */
+typedef struct hs_slow_start {
+  uint64_t ms;
+  bool fails;
+  bool can_be_abandoned; /* it then fails at once, as a start function in Lua does */
+} hs_slow_start;
+
 /* What a test may listen to; any of them may be NULL. */
 typedef struct hs_hooks {
   void *ctx;
@@ -111,6 +118,7 @@ typedef struct hs_hooks {
   /* A frame of a peer arrives. true: the hook has passed it to the node, or has dropped it. */
   bool (*frame)(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len);
   bool (*is_idle)(void *ctx, hs_kid *k, uint64_t *wake_at); /* NULL: always, without a timer */
+  hs_slow_start (*plan_start)(void *ctx, hs_node *n); /* NULL: it succeeds after slow_start_ms */
 } hs_hooks;
 
 typedef struct hs {

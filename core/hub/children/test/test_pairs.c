@@ -1,0 +1,140 @@
+/* skip: valgrind (takes minutes there; ASan runs it) */
+/* Plays the histories of pairs.h: a move with every pair of events at every pair of points.
+ * doc/dev/testing.md has the rules, and the variables that choose the histories. */
+#include <signal.h>
+#include <unistd.h>
+
+#include "pairs.h"
+
+enum { USUAL_SAMPLE = 5, MOST_FAILURES = 30 };
+
+static const char *const STORAGE_NAMES[] = {"plain", "durable", "plain in a database",
+                                            "durable in a database"};
+
+static char current[200]; /* the history that is being played, as HISTORY names it */
+static int played, failures;
+
+static uint64_t variable(const char *name, uint64_t otherwise) {
+  const char *text = getenv(name);
+  return text && *text ? strtoull(text, NULL, 10) : otherwise;
+}
+
+static uint64_t seed(void) {
+  return variable("PHUB_SPEC_SEED", PH_RELEASE);
+}
+
+static void name_aborted_history(int signal_number) {
+  (void)signal_number;
+  (void)!write(STDERR_FILENO, current, strlen(current));
+  (void)!write(STDERR_FILENO, "\n", 1);
+}
+
+static void name_history(const pairs_plan *plan) {
+  int n = snprintf(current, sizeof current, "HISTORY='%d", plan->config);
+  for (int i = 0; i < plan->count; i++)
+    n += snprintf(current + n, sizeof current - (size_t)n, " %s %d",
+                  pairs_events[plan->steps[i].event].name, plan->steps[i].point);
+  snprintf(current + n, sizeof current - (size_t)n, "'");
+}
+
+static pairs_result play(const pairs_plan *plan) {
+  name_history(plan);
+  pairs_result result = pairs_play(plan);
+  played += result.is_played;
+  if (!result.failure[0]) return result;
+  pairs_config config = pairs_config_at(plan->config);
+  print_error("%s (%s%s, %s, %s): %s\n", current, config.is_hot ? "hot" : "cold",
+              config.has_handover ? " with handover" : "", STORAGE_NAMES[config.storage],
+              pairs_restart_names[config.restart], result.failure);
+  if (++failures == MOST_FAILURES) fail_msg("too many histories fail");
+  return result;
+}
+
+/* Plays the plan, and all that extend it to two events. */
+static void play_extensions(pairs_plan plan) {
+  pairs_result result = play(&plan);
+  if (!result.is_played || result.failure[0] || plan.count == 2) return;
+  pairs_step *step = &plan.steps[plan.count++];
+  for (step->point = 0; step->point <= result.points; step->point++)
+    for (step->event = 0; step->event < pairs_event_count; step->event++) play_extensions(plan);
+}
+
+/* Adds one event at a time, so that each point is drawn from those that the history has. */
+static void play_sample(int config, int points, int events, te *random) {
+  pairs_plan plan = {.config = config};
+  while (plan.count < events) {
+    plan.steps[plan.count++] =
+        (pairs_step){.event = (int)te_below(random, (uint64_t)pairs_event_count),
+                     .point = (int)te_below(random, (uint64_t)points + 1)};
+    pairs_result result = play(&plan);
+    if (result.failure[0]) return;
+    if (result.is_played)
+      points = result.points;
+    else
+      plan.count--;
+  }
+}
+
+static int event_named(const char *name) {
+  for (int i = 0; i < pairs_event_count; i++)
+    if (strcmp(pairs_events[i].name, name) == 0) return i;
+  fail_msg("there is no event '%s'", name);
+  return 0;
+}
+
+static void replay(const char *history) {
+  pairs_plan plan = {0};
+  char name[32];
+  int length, point;
+  assert_int_equal(sscanf(history, "%d%n", &plan.config, &length), 1);
+  assert_in_range(plan.config, 0, PAIRS_CONFIGS - 1);
+  for (history += length; sscanf(history, "%31s %d%n", name, &point, &length) == 2;
+       history += length) {
+    assert_true(plan.count < PAIRS_MOST_EVENTS);
+    plan.steps[plan.count++] = (pairs_step){event_named(name), point};
+  }
+  pairs_result result = play(&plan);
+  assert_true(result.is_played || result.failure[0]);
+}
+
+static void conclude(void) {
+  print_message("%d histories\n", played);
+  int failed = failures;
+  played = 0;
+  failures = 0;
+  assert_int_equal(failed, 0);
+}
+
+static void sampled_histories_keep_the_rules(void **state) {
+  (void)state;
+  te random;
+  te_init(&random, seed());
+  for (int config = 0; config < PAIRS_CONFIGS; config++) {
+    int points = play(&(pairs_plan){.config = config}).points;
+    for (uint64_t i = 0; i < variable("SAMPLE", USUAL_SAMPLE); i++)
+      play_sample(config, points, (int)variable("EVENTS", 2), &random);
+  }
+  conclude();
+}
+
+static void all_pairs_of_one_configuration_keep_the_rules(void **state) {
+  (void)state;
+  play_extensions((pairs_plan){.config = (int)(variable("ALL_PAIRS", 0) % PAIRS_CONFIGS)});
+  conclude();
+}
+
+static void the_given_history_keeps_the_rules(void **state) {
+  (void)state;
+  replay(getenv("HISTORY"));
+  conclude();
+}
+
+int main(void) {
+  const struct CMUnitTest sample[] = {cmocka_unit_test(sampled_histories_keep_the_rules)};
+  const struct CMUnitTest all[] = {cmocka_unit_test(all_pairs_of_one_configuration_keep_the_rules)};
+  const struct CMUnitTest one[] = {cmocka_unit_test(the_given_history_keeps_the_rules)};
+  signal(SIGABRT, name_aborted_history);
+  if (getenv("HISTORY")) return cmocka_run_group_tests(one, NULL, NULL);
+  if (getenv("ALL_PAIRS")) return cmocka_run_group_tests(all, NULL, NULL);
+  return cmocka_run_group_tests(sample, NULL, NULL);
+}
