@@ -1,6 +1,7 @@
 /* Timers with a ref: a message that is sent later. */
 #include <string.h>
 
+#include "proc/inspect.h"
 #include "proc/pacer.h"
 #include "proc/proc_int.h"
 
@@ -116,4 +117,20 @@ bool ph_move_timer(ph_sys *s, ph_ref ref, uint64_t due) {
   ph_refobj *o = ph__ref_find(s, ref);
   if (!o || o->kind != PH_R_TIMER) return false;
   return ph_timer_start(&s->timers, &PH_CONTAINER(o, after, obj)->timer, due) == 0;
+}
+
+static bool is_for(const after *a, const ph_proc *p) {
+  if (a->obj.target_pid) return a->obj.target_pid == p->pid;
+  bool is_local = !a->node || a->node->index == PH_SELF;
+  return is_local && ph_whereis(a->sys, a->name, a->n) == p->pid;
+}
+
+ph_msg *ph_next_timer(const ph_proc *p, ph_index_iter *it, uint64_t *due) {
+  for (ph_refobj *o; (o = ph_index_next(&p->sys->refs, it));) {
+    const after *a = o->kind == PH_R_TIMER ? PH_CONTAINER(o, after, obj) : NULL;
+    if (!a || !is_for(a, p)) continue;
+    *due = ph_timer_due(&p->sys->timers, &a->timer);
+    return a->msg;
+  }
+  return NULL;
 }

@@ -1,6 +1,7 @@
 /* Registered names. */
 #include <string.h>
 
+#include "proc/inspect.h"
 #include "proc/proc_int.h"
 
 enum { MAX_REGISTERED = 255 };
@@ -67,6 +68,15 @@ int ph_unregister(ph_sys *s, const char *name, size_t n) {
 ph_pid ph_whereis(ph_sys *s, const char *name, size_t n) {
   ph_name *a = name_find(s, name, n);
   return a ? a->p->pid : 0;
+}
+
+bool ph_name_at(const ph_proc *p, size_t i, ph_key *out) {
+  if (!p->ties) return false;
+  PH_EACH(const ph_name, name, &p->ties->names, proc) {
+    *out = (ph_key){name->text, name->len};
+    if (i-- == 0) return true;
+  }
+  return false;
 }
 
 void ph__names_end(ph_proc *p) {

@@ -96,7 +96,8 @@ static int on_send(ph_sys *s, ph_nodeent *e, ph_reader *r) {
   ph_msg *m = message(s, k.cls, p, n);
   if (!m) return PH_ENOMEM;
   marked(m, &k);
-  if (k.by_id) m->from = ph_pid_make(e->index, e->losses & PH_SERIAL_MASK);
+  bool names_node = k.by_id || k.cls != PH_C_STOP; /* for `phub tail`, unless it is by id */
+  if (names_node) m->from = ph_pid_make(e->index, e->losses & PH_SERIAL_MASK);
   if (late) {
     s->late(s, by.serial, m);
     return 0;

@@ -88,6 +88,7 @@ static bool adopt(ph_sup *s, ph_sup_child *c) {
     return false;
   }
   ph__sup_forget(c);
+  c->starts++;
   if (!p) {
     ended_already(s, c, s->pid);
     return true;

@@ -55,6 +55,7 @@ typedef struct ph_sup_child { /* to be read; the machine alone writes */
   ph_bytes *reason; /* in `dead`: why it ended */
   uint64_t shutdown;
   uint64_t received; /* ph_proc.received of the supervisor when the child's last restart began */
+  uint64_t starts;   /* that have succeeded */
   uint8_t restart, supervisor;
   bool restarting; /* its restart waits for the messages in the mailbox */
   bool stopping;

@@ -1,4 +1,6 @@
 /* Running the start functions of children, in the name of the hub's supervisor. */
+#include "hubs/child.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -238,6 +240,14 @@ bool lph_child_starts(lph_ctx *ctx, char *out, size_t size) {
   const starting *st = current(ctx);
   if (st) snprintf(out, size, "the start of child %s of hub %s", st->id, ph_hub_id(st->hub->h, &n));
   return st != NULL;
+}
+
+const lph_task *lph_child_start_task(const lph_hub *hub, const char *id, size_t n) {
+  size_t shown = n < PH_SHOWN_ID ? n : PH_SHOWN_ID;
+  PH_EACH(const starting, st, &hub->starts, list) {
+    if (!st->check && ph_same(st->id, strlen(st->id), id, shown)) return st->task;
+  }
+  return NULL;
 }
 
 ph_child *lph_child_self(lph_ctx *ctx) {

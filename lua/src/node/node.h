@@ -13,8 +13,8 @@ void lph_open_status(lph_ctx *ctx, lua_State *L);
 void lph_status_ready(lph_status *s); /* there may be requests */
 void lph_status_free(lph_status *s);
 
-/* inspect.c, notify.c */
-extern const luaL_Reg lph_inspect_functions[], lph_notify_functions[];
+/* inspect.c, notify.c, processes.c */
+extern const luaL_Reg lph_inspect_functions[], lph_notify_functions[], lph_processes_functions[];
 
 /* log.c */
 void lph_open_log(lph_ctx *ctx, lua_State *L);

@@ -6,6 +6,7 @@
 
 #include "net/tcp/http.h"
 #include "node/node.h"
+#include "process/observe.h"
 
 static const char asked_key = 0;
 
@@ -119,5 +120,7 @@ static const luaL_Reg functions[] = {{"status_start", status_start},
 void lph_open_status(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
   lph_setfuncs(ctx, L, lph_inspect_functions);
+  lph_setfuncs(ctx, L, lph_processes_functions);
+  lph_setfuncs(ctx, L, lph_observe_functions);
   lph_setfuncs(ctx, L, lph_notify_functions);
 }

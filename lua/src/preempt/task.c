@@ -153,7 +153,10 @@ static lph_why interpret_yield(lph_task *t) {
     if (is_running) lph_task_becomes(t, LPH_CANCELLED);
     return LPH_EXITS;
   }
-  if (!is_running) return LPH_WAITS;
+  if (!is_running) {
+    t->since = t->ctx->sys->began;
+    return LPH_WAITS;
+  }
   if (t->stopped) {
     lph_task_becomes(t, LPH_PREEMPTED);
     return LPH_GIVES_WAY;
@@ -174,6 +177,7 @@ lph_outcome lph_resume(lph_task *t, lua_State *from) {
   t->nargs = 0;
   ctx->cur = t;
   ctx->depth++;
+  if (t->state != LPH_PREEMPTED) t->since = ctx->sys->began;
   lph_task_enter(t, &level, t->hold);
   lph_task_becomes(t, LPH_RUNNING);
   int status = lua_resume(t->L, from, nargs, &count);

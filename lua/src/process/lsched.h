@@ -158,6 +158,8 @@ bool lph_timer_fires(lua_State *L, lph_proc *lp, ph_msg *m);
 bool lph_timer_awaits_commit(lua_State *L, lph_proc *lp, ph_msg *m);
 /* Adds the note of the timer, if any, as the third item of its event on the top. [-0, +0] */
 void lph_timer_add_note(lua_State *L, lph_proc *lp);
+/* The ns between the ticks of the timer that will send m; 0: it fires once. */
+uint64_t lph_timer_period(lua_State *L, lph_proc *lp, ph_msg *m);
 bool lph_timer_is_running(lua_State *L, lph_proc *lp, int name);
 /* The tick that is due has been handled by an earlier instance, which could not save that. */
 void lph_timer_skip(lua_State *L, lph_proc *lp, int name);

@@ -7,6 +7,7 @@
 #include "process/gate.h"
 #include "process/handover.h"
 #include "process/migrate.h"
+#include "process/observe.h"
 #include "process/once.h"
 #include "process/outbox.h"
 #include "process/reply.h"
@@ -328,7 +329,8 @@ static int terminate(lua_State *L, lph_task *t) {
   if (!lp->ended && lph_get_callback(L, AT_MODULE, "terminate")) {
     lua_pushvalue(L, AT_STATE);
     lph_unpack_bytes(t->ctx, L, t->stop);
-    status = lua_pcallk(L, 2, 0, AT_MSGH, (lua_KContext)t, terminated);
+    int nargs = t->ctx->taps ? lph_tap_callback(L, t, 2) : 2;
+    status = lua_pcallk(L, nargs, 0, AT_MSGH, (lua_KContext)t, terminated);
   }
   return terminated(L, status, (lua_KContext)t);
 }
@@ -517,7 +519,6 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     lua_pushstring(L, name);
     lua_pushvalue(L, AT_MODULE);
     lua_pushcclosure(L, no_callback, 2);
-    return 0;
   }
   lua_pushvalue(L, AT_STATE);
   if (m->cls == PH_C_CAPTURE || m->cls == PH_C_SAVE) return 1;
@@ -527,7 +528,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     lua_pop(L, 2);
     return -1;
   }
-  if (request && m->by_id && lph_is_envelope(ctx, L, -1))
+  if (request && m->by_id && lph_is_envelope(ctx, L, -1) && !lph_take_state_request(L))
     return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
   if (m->cls != PH_C_CALL) return 2;
   lph_push_pid(L, m->ref);
@@ -586,6 +587,7 @@ static int serve(lua_State *L, lph_task *t) {
     }
     int nargs = push_callback(L, t, name), out, status;
     if (nargs >= 0) {
+      if (ctx->taps) nargs = lph_tap_callback(L, t, nargs);
       status = lua_pcallk(L, nargs, 2, AT_MSGH, (lua_KContext)t, went_on);
       if (!handled(L, t, status, &out)) return out;
     } else {
@@ -679,6 +681,7 @@ lph_proc *lph_server_new(lph_ctx *ctx, lua_State *L, ph_pid parent) {
 static void release_task(lph_proc *lp) {
   lph_task *t = lp->task;
   lp->task = NULL;
+  lp->idle_since = (uint32_t)(lp->p->sys->began >> LPH_IDLE_TICK_BITS);
   lp->p->waiting_msg = !lp->p->mailbox.head; /* for topic/deliver.c */
   lph_task_put(t, true);
 }
