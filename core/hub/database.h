@@ -194,12 +194,6 @@ const char *ph_hub_database_cause(const struct ph_hub *h); /* of ph_hub_storage_
 /* Why this node cannot write or read the rows of a child; NULL: it knows of no problem. */
 const char *ph_hub_row_problem(const struct ph_hub *h, ph_key id);
 
-struct ph_op;
-typedef enum ph_respec { PH_RESPEC_ABSENT, PH_RESPEC_PENDING, PH_RESPEC_STORED } ph_respec;
-/* How far has the spec of a restart got? `op` is as for ph_hub_restart_as, and is freed. `stored`
- * is the spec in the child's row. A claim replaces a pending spec with the stored one. */
-ph_respec ph_hub_respec_progress(struct ph_op *op, ph_key stored);
-
 typedef struct ph_export {
   int (*write)(struct ph_export *e,
                ph_key request); /* executes it at once; an error ends the export */

@@ -313,13 +313,14 @@ ph_row *ph_hub_next_in(ph_hub *h, unsigned part, ph_row *prev);
 size_t ph_hub_rows(const ph_hub *h);
 /* The first part from this one on that has rows; PH_HUB_PARTS: there is none. */
 unsigned ph_hub_part_from(const ph_hub *h, unsigned part);
+uint64_t ph_row_spec_version(const ph_row *r); /* rises with each new spec of one start */
 bool ph_row_has_tag(const ph_row *r, const char *tag, size_t len); /* of a live child */
 
 /* the one that the hub goes by */
 const ph_strategy *ph_hub_strategy(const ph_hub *h, ph_kind kind);
-/* The instance here ends, while others of the child run on, and the hub begins another one. Its
- * pid; 0: there are no others, or it does not run. */
-ph_pid ph_hub_end_instance(ph_hub *h, const char *id, size_t len);
+/* Ends the instance here, in whatever state, if the child has or is due to have one on another
+ * node. The hub then starts the next. *pid: its process, or 0. False: nothing has ended. */
+bool ph_hub_end_instance(ph_hub *h, const char *id, size_t len, ph_pid *pid);
 double ph_hub_score(ph_hub *h, const ph_nodeent *member); /* by centralized_load_balancer */
 /* Does each start say on which nodes its children are to run? */
 bool ph_hub_is_guided(const ph_hub *h);
@@ -336,7 +337,7 @@ typedef struct ph_op_options {
   uint64_t timeout, await_timeout; /* ms; UINT64_MAX: for ever */
   bool check_existing;             /* start: an id known here refuses the whole call */
   bool rollback;                   /* start: on_failure = "rollback" */
-  bool running_counts;             /* start: a child that runs already has not failed */
+  bool existing_counts;            /* start: a child that exists counts as started */
   bool is_repetition; /* stop: a start that it is bound to, and that has ended, counts as stopped */
   uint64_t asker;     /* a pid or ref for ph_is_asking; 0: nobody will ask */
 } ph_op_options;
@@ -381,8 +382,10 @@ void ph_op_row_get(const ph_op *op, size_t i, ph_op_row *out); /* in the order a
 /* A start of several instances: what became of the k-th one. False: past the last; with k = 0, the
  * row has said all. */
 bool ph_op_instance(const ph_op *op, size_t i, size_t k, ph_op_row *out);
+const ph_spec *ph_op_spec(const ph_op *op, size_t i); /* of a start whose hub runs */
 bool ph_op_rolled_back(const ph_op *op);
-/* Its children were meant for that node: hooks hear which ones run elsewhere. */
+bool ph_op_began_rollback(const ph_op *op); /* also if that was not confirmed in time */
+/* Its children were meant for that node: hooks hear which ones are only elsewhere. */
 void ph_op_meant_for(const ph_op *op, const ph_nodeent *node);
 /* While it runs, this only says that nobody wants the answer: it goes on, and is freed at its end.
  */

@@ -13,6 +13,9 @@
  * later, so this gate suits messages, and not what is stored. */
 bool ph_hub_has_members_before(const ph_hub *h, uint64_t release);
 
+/* The same for the node of that name. */
+bool ph_hub_member_runs_before(ph_hub *h, const char *name, size_t n, uint64_t release);
+
 /* The hub refuses nodes of earlier releases, and its greeting makes other nodes refuse them too. */
 uint64_t ph_hub_oldest_admitted(const ph_hub *h);
 

@@ -1,17 +1,15 @@
 -- The service under the functions of `phub` that start and stop children.
-local backoff = require "phub.internal.backoff"
 local callable = require "phub.internal.callable"
 local core = require "phub.core"
-local process = require "phub.process"
 local schema = require "phub.internal.schema"
 local builtin = require "phub.strategy.builtin"
 local departures = require "phub.strategy.departures"
+local redistribution = require "phub.hub.redistribution"
+local terminate = require "phub.hub.terminate"
 local which = require "phub.hub.which"
 
 ---@class phub.distributor
 local distributor = {}
-
-local PAUSES = backoff(1, 50)
 
 local defaults = {
   timeout = 10000,
@@ -70,15 +68,22 @@ distributor.init_children = renamed("init_children", core.start_children)
 distributor.stop_children = renamed("stop_children", core.stop_children)
 
 --- Starts children on behalf of a redistribution. `node` is where they are meant to go; where they do
---- go is the distribution strategy's word. A child that runs already counts as started.
+--- go is the distribution strategy's word. A child that exists counts as started.
 ---@type fun(hub: phub.hub_or_id, node: string, children_data: ({ spec: phub.hub_child_spec, metadata?: phub.metadata }|[phub.hub_child_spec, phub.metadata?])[], options?: phub.start_options): "redistribution_initiated"|"no_children_to_redistribute"|phub.start_future|nil, phub.error?
 function distributor.children_redist_init(hub, node, children_data, options)
   children_data = departures.with_named_fields(children_data)
-  departures.note_start(hub, children_data)
+  departures.note_start(hub, children_data) -- even if an argument is wrong
+  local alive, err = schema.hub("children_redist_init", hub)
+  if type(node) ~= "string" then schema.argerror(2, "children_redist_init", "string", node) end
+  if type(children_data) ~= "table" then schema.argerror(3, "children_redist_init", "table", children_data) end
+  check_optional_table(4, "children_redist_init", options)
   local migration = departures.current(hub)
-  if migration and type(children_data) == "table" then children_data = departures.mark(migration, children_data) end
-  local future, err = core.children_redist(hub, node, children_data, options)
-  if future or not migration or err.code ~= "not_alive" then return future, err end
+  local result
+  if alive then
+    local how = { node = node, moving = migration and migration.given or {} }
+    result, err = redistribution.start(hub, children_data, options or {}, how)
+  end
+  if not (err and migration and err.code == "not_alive") then return result, err end
   if not departures.has_all(migration, children_data) or (options and options.awaitable) then return nil, err end
   return "redistribution_initiated" -- from a node that leaves, too
 end
@@ -105,36 +110,8 @@ local function check_ids(ids)
   end
 end
 
--- The reason of each id that did not stop.
-local function stop_here(hub, ids, options)
-  local future, err = core.stop_children(hub, ids, {
-    awaitable = true, timeout = options.timeout, await_timeout = options.await_timeout,
-  })
-  if not future then return nil, err end
-  local result
-  result, err = future:await(math.huge)
-  if not result then return nil, err end
-  local failed = {}
-  for _, entry in ipairs(result.errors) do
-    failed[entry.id] = entry.reason
-  end
-  return failed
-end
-
--- Until these processes have ended; the reason of each child whose process has not in time.
-local function wait_for_ends(pids, timeout, failed)
-  local due, ms = process.now() + timeout, PAUSES.first
-  for id, pid in pairs(pids) do
-    while process.alive(pid) and process.now() < due do
-      process.sleep(ms)
-      ms = PAUSES:after(ms)
-    end
-    if process.alive(pid) then failed[id] = "node_receive_timeout" end
-  end
-end
-
---- Stops those of the children that this node holds, and tells all registries. Waits until that is done. Where other
---- instances of a child run they go on, and the hub starts another one.
+--- Stops those of the children that this node holds, and tells all registries. Waits until that is done. Of a
+--- replicated child only the local instance ends, and the hub starts another one.
 ---@param hub phub.hub_or_id
 ---@param child_ids string[]
 ---@param sync_strategy? phub.strategy  without effect: the hub's own tells the registries
@@ -154,28 +131,14 @@ function distributor.children_terminate(hub, child_ids, sync_strategy, stop_opts
     if err then return nil, err end
   end
   core.check_wait()
-  local timeout = stop_opts and stop_opts.timeout or defaults.timeout
-  local here, held, ending, late = {}, {}, {}, {}
-  if migration then ending, late = departures.part(migration, child_ids, timeout) end
-  for _, id in ipairs(child_ids) do
-    if not held[id] then
-      local departs = migration and migration.given[id]
-      if not departs then ending[id] = core.instance_end(hub, id) end
-      held[id] = ending[id] or core.child_is_here(hub, id)
-      if held[id] and not ending[id] and not departs then here[#here + 1] = id end
-    end
-  end
-  local failed = {} ---@type any
-  if here[1] then
-    failed, err = stop_here(hub, here, stop_opts or {})
-    if not failed then return nil, err end
-    departures.release(hub, here)
-  end
-  for id in pairs(late) do failed[id] = "node_receive_timeout" end
-  wait_for_ends(ending, timeout, failed)
+  stop_opts = stop_opts or {}
+  local timeout = math.min(stop_opts.timeout or defaults.timeout, stop_opts.await_timeout or defaults.await_timeout)
+  local by_id
+  by_id, err = terminate.here(hub, child_ids, stop_opts, timeout)
+  if not by_id then return nil, err end
   local results, node = {}, core.node_self()
   for i, id in ipairs(child_ids) do
-    results[i] = { id = id, result = failed[id] or (held[id] and "ok" or "not_found"), node = node }
+    results[i] = { id = id, result = by_id[id] or "not_found", node = node }
   end
   return results
 end

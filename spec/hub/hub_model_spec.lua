@@ -72,7 +72,7 @@ function deeds.start(hub, model)
     end
     if not model[s.id] then starts = starts + 1 end
   end
-  local rollback = options.on_failure == "rollback" and #errors > 0
+  local rollback = options.on_failure == "rollback" and #errors > #there
   local got, wrong = {}, {}
   for i, entry in ipairs(result.started) do got[i] = entry.id end
   for i, entry in ipairs(result.errors) do

@@ -378,15 +378,15 @@ describe("starting and stopping children", function()
     assert.is_false(phub.is_alive "rolls back")
   end))
 
-  it("rolls back what started when another id runs already", test(function()
+  it("does not roll back for an id that runs already, without check_existing", test(function()
     start { children.spec "a" }
     local pid = phub.get_pid(hub, "a")
     local result = start({ children.spec "b", children.spec "a" }, { on_failure = "rollback", check_existing = false })
-    assert.is_true(result.rollback)
+    assert.is_false(result.rollback)
     assert.same({ "b" }, ids(result.started))
     assert.equal("already_started", result.errors[1].reason)
     assert.equal(pid, phub.get_pid(hub, "a"))
-    assert.is_nil(phub.child_lookup(hub, "b"))
+    assert.is_truthy(phub.get_pid(hub, "b"))
   end))
 
   it("bounds the whole by await_timeout", test(function()

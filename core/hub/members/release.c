@@ -13,6 +13,11 @@ bool ph_hub_has_members_before(const ph_hub *h, uint64_t release) {
   return false;
 }
 
+bool ph_hub_member_runs_before(ph_hub *h, const char *name, size_t n, uint64_t release) {
+  const ph_member *m = ph__member_named(h, name, n);
+  return m && ph__hears(m) && ph__runs_before(m, release);
+}
+
 bool ph_hub_refuses_before(const ph_hub *h, uint64_t release) {
   return release <= ph_hub_oldest_admitted(h);
 }

@@ -1,6 +1,6 @@
 /* Surveys: every member is asked for an answer. Its messages come in order, and it sends its news
- * before it answers. So once all have answered, this node's registry has what runs on each. Only a
- * number travels, however many children there are.
+ * before it answers. So once all have answered, this node's registry has what runs on each, and
+ * theirs have what has changed here before. Only a number travels, however many children there are.
  *
  * `done` is called from the survey's timer alone, which is armed as long as the survey is open. */
 #include <stdlib.h>
@@ -62,6 +62,7 @@ int ph_hub_survey(ph_hub *h, uint64_t due, ph_survey *s) {
     return PH_ENOMEM;
   }
   ph_list_push(&h->members.surveys, &s->list);
+  ph__flush(h);
   ask(h, s);
   return 0;
 }

@@ -14,6 +14,9 @@ const char *ph_row_id(const ph_row *r, size_t *len) {
 ph_spec *ph_row_spec(const ph_row *r) {
   return r->live->spec;
 }
+uint64_t ph_row_spec_version(const ph_row *r) {
+  return r->live->clock;
+}
 ph_bytes *ph_row_metadata(const ph_row *r) {
   return r->live->meta;
 }

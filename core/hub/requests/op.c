@@ -2,6 +2,7 @@
  * on in slices, repeated, timed out, rolled back, answered. */
 #include <string.h>
 
+#include "hub/children/runs.h"
 #include "hub/internal.h"
 
 enum { SLICE_ROWS = 256, MEMBERS_A_SLICE = 12, TURN_ROWS = 128 };
@@ -174,13 +175,32 @@ size_t ph_op_count(const ph_op *op) {
 bool ph_op_rolled_back(const ph_op *op) {
   return op->rolled_back;
 }
+bool ph_op_began_rollback(const ph_op *op) {
+  return op->undone;
+}
+const ph_spec *ph_op_spec(const ph_op *op, size_t i) {
+  return op->rows[i].spec;
+}
+
+/* A node that has the child of a successful start. NULL if `node` has it, or none does. */
+static const ph_nodeent *other_holder(const ph_req *q, const ph_row *r, const ph_nodeent *node) {
+  const ph_nodeent *other = q->node;
+  if (q->node == node) return NULL;
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    if (f->state == PH_FACT_STOPPING) continue;
+    if (f->owner->node == node) return NULL;
+    if (!other) other = f->owner->node;
+  }
+  return other;
+}
 
 void ph_op_meant_for(const ph_op *op, const ph_nodeent *node) {
   for (size_t i = 0; op->hub && i < op->count; i++) {
     const ph_req *q = &op->rows[i];
-    if (q->status != PH_ROW_DONE || !q->node || q->node == node) continue;
+    if (q->status != PH_ROW_DONE || q->follows) continue;
     const ph_row *r = ph_hub_find(op->hub, q->id, q->id_len);
-    if (r) ph__event_forwarded(op->hub, r, q->node);
+    const ph_nodeent *holder = r ? other_holder(q, r, node) : NULL;
+    if (holder) ph__event_forwarded(op->hub, r, holder);
   }
 }
 
@@ -223,7 +243,7 @@ static uint64_t ms_left(const ph_op *op) {
 
 /* Did it fail, or one of its instances? */
 static bool has_failed(const ph_op *op, const ph_req *q) {
-  if (op->opt.running_counts && q->err == PH_EALREADY && q->pid) return false;
+  if (q->err == PH_EALREADY && !op->opt.check_existing) return false;
   for (const ph_instance *p = q->instances; p; p = p->next)
     if (p->err || p->reason) return true;
   return q->status != PH_ROW_DONE;
@@ -304,12 +324,45 @@ static void fail_unstored(ph_op *op) {
   if (withdrawn) ph__op_rests(op);
 }
 
+/* True if the start has met a child that runs, sleeps or waits for its next try. It has not if the
+ * time ran out while another start, or the move that this one follows, had yet to succeed. */
+static bool has_met_child(const ph_op *op, const ph_req *q) {
+  if (q->status != PH_ROW_ERROR || q->err != PH_EALREADY) return false;
+  const char *why = waiting(op, q);
+  return q->pid || (!q->follows && !(why && strcmp(why, "moving") == 0));
+}
+
+/* Without memory for the list, the result names one instance. */
+static void list_replicas(ph_hub *h, ph_req *q) {
+  const ph_row *r = ph_hub_find(h, q->id, q->id_len);
+  ph_pid pid;
+  for (size_t i = 0; r && ph_row_instance(h, r, i, &pid, NULL); i++) {
+    if (!ph__instance_ran(h, q, h->sys->nodes[ph_id_node(pid)], pid)) continue;
+    ph__instances_free(h->env, q);
+    return;
+  }
+}
+
+static void count_existing_as_started(ph_op *op) {
+  ph_hub *h = op->hub;
+  for (size_t i = 0; i < op->count; i++) {
+    ph_req *q = &op->rows[i];
+    if (!has_met_child(op, q)) continue;
+    q->status = PH_ROW_DONE;
+    q->err = 0;
+    q->node = q->pid ? h->sys->nodes[ph_id_node(q->pid)] : NULL;
+    ph__instances_free(h->env, q);
+    if (h->placement.copies > 1) list_replicas(h, q);
+  }
+}
+
 void ph__op_check(ph_op *op) {
   if (op->unsettled || op->undo || op->finished || ph__fence_waits(&op->fence)) return;
   fail_unstored(op);
   if (op->unshared && op->hub->members.others > 0 && !op->over) ph__op_rests(op);
   if (ph__fence_waits(&op->fence)) return;
   if (op->kind == PH_OP_START && op->opt.rollback && rollback(op)) return;
+  if (op->opt.existing_counts && !op->rolled_back) count_existing_as_started(op);
   op->finished = true;
   op->hub->mail.own_stops -= op->kind == PH_OP_STOP;
   if (op->opt.asker) ph_index_remove(&op->hub->requests.askers, ph_hash64(op->opt.asker), op);

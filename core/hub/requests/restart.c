@@ -173,17 +173,3 @@ int ph_hub_restart_as(ph_op *op, const char **why) {
   ph_op_free(op);
   return err;
 }
-
-ph_respec ph_hub_respec_progress(ph_op *op, ph_key stored) {
-  ph_hub *h = keep_nodes(op) ? NULL : op->hub;
-  const ph_req *q = &op->rows[0];
-  const ph_row *r = h ? ph_hub_find(h, q->id, q->id_len) : NULL;
-  uint64_t hash = h ? ph_value_hash(q->spec->blob, q->spec->blob_len) : 0;
-  bool is_live = r && ph__spec_hash(r->live->spec) == ph__spec_hash(q->spec);
-  bool is_stored = h && stored.n && ph_value_check(stored.p, stored.n) == 0 &&
-                   ph_value_hash(stored.p, stored.n) == hash;
-  ph_op_free(op);
-  return is_stored && (is_live || !r) ? PH_RESPEC_STORED
-         : is_live                    ? PH_RESPEC_PENDING
-                                      : PH_RESPEC_ABSENT;
-}

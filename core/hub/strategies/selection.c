@@ -292,18 +292,26 @@ int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pi
   return 0;
 }
 
-ph_pid ph_hub_end_instance(ph_hub *h, const char *id, size_t len) {
+/* Placement decides, since the other instances may be starting or backing off at this moment. */
+static bool has_replica_elsewhere(ph_hub *h, const ph_row *r) {
+  if (h->placement.copies == 1) return false;
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->owner != &h->self) return true;
+  ph_member *const *home;
+  size_t n = ph__homes(h, r, &home);
+  return n > 1 || (n == 1 && home[0] != &h->self);
+}
+
+bool ph_hub_end_instance(ph_hub *h, const char *id, size_t len, ph_pid *pid) {
   const ph_row *r = ph_hub_find(h, id, len);
   ph_child *c = r ? r->child : NULL;
-  bool others = false;
-  for (const ph_fact *f = r ? r->facts : NULL; f; f = f->next)
-    others |= f->owner != &h->self && f->state == PH_FACT_RUNNING;
-  if (h->placement.copies == 1 || !others || !c || !c->proc) return 0;
-  ph_pid pid = c->proc->pid;
+  *pid = 0;
+  if (!c || !(c->proc || ph_row_is_here(r)) || !has_replica_elsewhere(h, r)) return false;
+  if (c->proc) *pid = c->proc->pid;
   if (ph__owns_state(ph__move_of(c))) ph__state_lost(h, c, "a strategy has ended the instance");
   ph__child_stop(h, c);
   ph__kick(h);
-  return pid;
+  return true;
 }
 
 bool ph_hub_moves(ph_hub *h, const char *id, size_t len) {

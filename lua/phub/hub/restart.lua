@@ -4,7 +4,7 @@ local core = require "phub.core"
 local departures = require "phub.strategy.departures"
 local existence = require "phub.hub.existence"
 local monitors = require "phub.peer.monitors"
-local rows = require "phub.hub.rows"
+local NewSpec = require "phub.hub.new_spec"
 local schema = require "phub.internal.schema"
 
 local restart = {}
@@ -48,12 +48,17 @@ end
 --- True if that node has begun the restart; false if it has to be asked again, or another node has the child now.
 ---@param node string
 ---@param hub_id string
----@param child string|phub.hub_child_spec
+---@param id string
+---@param spec? phub.new_spec
 ---@param deadline number
 ---@return boolean?, phub.error?
-local function ask_to_restart(node, hub_id, child, deadline)
+local function ask_to_restart(node, hub_id, id, spec, deadline)
   local ask = require "phub.peer.ask"
-  local answers, errors = ask.some({ node }, { "restart_here", hub_id, child }, math.max(deadline - core.now(), 0))
+  local question = { "restart_here", hub_id, id } ---@type table?
+  local refusal
+  if spec then question, refusal = spec:question_for(node) end
+  if not question then return nil, refusal end
+  local answers, errors = ask.some({ node }, question, math.max(deadline - core.now(), 0))
   local err = errors[node]
   if err and err.code == "node_receive_timeout" then return nil, core.error("timeout", node .. " does not answer") end
   return answers[node], err
@@ -119,15 +124,12 @@ end
 
 ---@param hub_id string
 ---@param id string
----@param child string|phub.hub_child_spec
+---@param spec? phub.new_spec
 ---@param deadline number
 ---@return true?, phub.error?
-local function restart_all(hub_id, id, child, deadline)
+local function restart_all(hub_id, id, spec, deadline)
   local problem = existence.await(hub_id, id, deadline)
-  if problem then -- an invalid spec is the more useful error
-    local invalid = type(child) == "table" and select(2, core.respec_progress(hub_id, child, ""))
-    return nil, invalid or problem
-  end
+  if problem then return nil, spec and spec:prepare() or problem end -- an invalid spec is the more useful error
   local first_holders = holders(hub_id, id)
   local candidates = first_holders
   local leavers = monitors.leavers()
@@ -141,7 +143,7 @@ local function restart_all(hub_id, id, child, deadline)
       node = not nodes[1] and core.node_self() or next_turn(nodes, nodes, done)
     end
     if not node then break end
-    local begun, err = ask_to_restart(node, hub_id, child, deadline)
+    local begun, err = ask_to_restart(node, hub_id, id, spec, deadline)
     if err and leavers[node] then err = nil end
     repeat
       err = err or pause(hub_id, id, deadline)
@@ -149,7 +151,7 @@ local function restart_all(hub_id, id, child, deadline)
     until not begun or is_replaced(select(2, holders(hub_id, id)), node, before) or runs_without(hub_id, id, node)
     if begun then done[node], left = true, left - 1 end
   end
-  problem = type(child) == "table" and #first_holders > 1 and missed_replica(first_holders, done, leavers) or nil
+  problem = spec and #first_holders > 1 and missed_replica(first_holders, done, leavers) or nil
   return not problem or nil, problem
 end
 
@@ -174,10 +176,11 @@ function restart.restart_child(hub, child, options)
   if core.child_lookup(hub_id, id) then -- waits for a stop that this node has requested
     core.child_exists(hub_id, id, math.max(deadline - core.now(), 0))
   end
+  local spec = type(child) == "table" and NewSpec.new(hub_id, child) or nil
   local done, problem
   repeat
-    done, problem = restart_all(hub_id, id, child, deadline)
-    if done and type(child) == "table" then done, problem = rows.await_spec(hub_id, child, deadline) end
+    done, problem = restart_all(hub_id, id, spec, deadline)
+    if done and spec then done, problem = spec:await_stored(deadline) end
   until done ~= false
   return done, problem
 end

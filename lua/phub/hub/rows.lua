@@ -5,7 +5,7 @@ local rows = {}
 
 local KIND, X, Z, A, B = 2, 3, 5, 6, 7 -- the fields of a row in core/hub/database.h
 local CHILD, STATE, KEYED = 1, 2, 3
-local PAGE, POLL_MS, FIND_MS = 1000, 50, 2000
+local PAGE, FIND_MS = 1000, 2000
 
 ---@param hub phub.hub_or_id
 ---@return boolean
@@ -39,10 +39,11 @@ end
 --- What the child's row says. nil without an error: there is no such row. Wakes nobody.
 ---@param hub phub.hub_or_id
 ---@param id string
+---@param ms? number
 ---@return phub.rows.child?, phub.error?
-function rows.find(hub, id)
+function rows.find(hub, id, ms)
   if not rows.exist(hub) then return nil end
-  local found, err = read(hub, "find", id, FIND_MS)
+  local found, err = read(hub, "find", id, ms or FIND_MS)
   if err and err.code == "timeout" then err = core.error("storage_failed", "the database does not answer") end
   local row = found and found[1]
   if not row then return nil, err end
@@ -136,24 +137,6 @@ function rows.whole_sleeper(hub, id, deadline)
   local before = rows.exist(hub) and load "timers"
   local whole = before and load "all"
   if whole and load "timers" == before then return whole end
-end
-
---- Waits until the spec of a restart is in the child's row. False: a failure has undone the restart.
----@param hub phub.hub_or_id
----@param spec phub.hub_child_spec
----@param deadline number
----@return boolean?, phub.error?
-function rows.await_spec(hub, spec, deadline)
-  while rows.exist(hub) do
-    local found = read(hub, "find", spec.id, math.max(deadline - core.now(), FIND_MS))
-    if found and not found[1] then return nil, core.error("no_child", "there is no child " .. spec.id) end
-    local progress, err = core.respec_progress(hub, spec, found and found[1][A] or "")
-    if not progress then return nil, err end
-    if found and progress ~= "pending" then return progress == "stored" end
-    if core.now() >= deadline then return nil, core.error("timeout", "the new spec has not been stored in time") end
-    core.sleep(POLL_MS)
-  end
-  return true
 end
 
 return rows

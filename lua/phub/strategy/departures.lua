@@ -202,25 +202,6 @@ function departures.release(hub, ids)
   end
 end
 
-local MOVES = { __moves = true } -- read by core.children_redist
-
---- Marks the entries that the strategy has got, so that they cannot start a child that has ended meanwhile.
----@param migration phub.migration_under_way
----@param children table  not validated yet
----@return table copy
-function departures.mark(migration, children)
-  local marked = {}
-  for i, child in next, children do
-    marked[i] = child
-    local id = type(child) == "table" and type(child.spec) == "table" and child.spec.id
-    if migration.given[id] then
-      marked[i] = setmetatable({}, MOVES)
-      for key, value in next, child do marked[i][key] = value end
-    end
-  end
-  return marked
-end
-
 --- Ends those of the children that the strategy has got, so that they can begin elsewhere.
 --- A child that cannot move stays, until `finish` knows whether the strategy meant to stop it.
 ---@param migration phub.migration_under_way

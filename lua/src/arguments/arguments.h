@@ -63,6 +63,7 @@ int lph_resting(lph_ctx *ctx, lua_State *L, lua_CFunction fn);
 typedef struct lph_options {
   ph_op_options op;
   bool awaitable, formatted, quiet;
+  bool is_redistribution; /* they have the field that lua/phub/hub/redistribution.lua adds */
   int metadata, child_metadata, child_mapping, starts; /* stack indexes, 0: none */
   int err; /* the first thing that is wrong, reported once the children are known to be right */
   char key[64];

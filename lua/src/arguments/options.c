@@ -178,6 +178,8 @@ static bool read_start_option(lua_State *L, lph_options *o, const char *key, int
     if (!lua_istable(L, -1)) wrong(L, o, PH_EOPTION, key, "a table expected");
   } else if (strcmp(key, "child_mapping") == 0)
     read_child_mapping(L, o, key, slot + 2);
+  else if (strcmp(key, "redistribution") == 0 && lph_is_envelope(lph_get(L), L, -1))
+    o->is_redistribution = true;
   else
     return false;
   return true;
@@ -187,7 +189,7 @@ static bool read_start_option(lua_State *L, lph_options *o, const char *key, int
  */
 static void read_journal(lua_State *L, lph_options *o, int slot) {
   lua_getfield(L, -1, "is_repetition");
-  o->op.is_repetition = o->op.running_counts = lua_toboolean(L, -1);
+  o->op.is_repetition = lua_toboolean(L, -1);
   if (lua_getfield(L, -2, "starts") == LUA_TTABLE) lua_copy(L, -1, o->starts = slot);
   lua_pop(L, 2);
 }
@@ -221,5 +223,6 @@ void lph_options_read(lua_State *L, int idx, int slot, ph_op_kind kind, lph_opti
     else if (!read_option(L, o, key, slot, kind))
       refuse(o, PH_EOPTION, key, "there is no such option");
   }
-  if (o->op.is_repetition && kind == PH_OP_START) o->op.check_existing = false;
+  o->op.existing_counts = kind == PH_OP_START && (o->op.is_repetition || o->is_redistribution);
+  if (o->op.existing_counts) o->op.check_existing = false;
 }

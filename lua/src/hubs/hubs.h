@@ -27,8 +27,9 @@ extern const luaL_Reg lph_hook_functions[];
  */
 void lph_hooks_set(lua_State *L, lph_hub *hub);
 /* Has handlers change the spec on the top, which takes its place, and its metadata, whose reference
- * is the caller's; `nodes` as for lph_specs_add_at. 0, or 2 with nil, err pushed. They may have
- * ended the hub. */
+ * is the caller's and has to be where an error frees it. `nodes`: a packed list of where the child
+ * is to run; NULL: the strategy says that. 0, or 2 with nil, err pushed. They may have ended the
+ * hub. */
 int lph_hook_alter(lua_State *L, lph_hub *hub, ph_bytes **metadata, const ph_buf *nodes,
                    ph_buf *scratch);
 void lph_hook_event(void *ctx, ph_hub *h, uint32_t type, const uint8_t *data, size_t len);
@@ -87,11 +88,9 @@ int lph_list_length(lua_State *L, int idx, size_t *n);
 int lph_specs_check_at(lph_ctx *ctx, lua_State *L, int seen, ph_specs *specs, ph_buf *scratch,
                        size_t index);
 /* Adds the spec on the top (popped), number `index` of a list (0: of none), to the op and, unless
- * that is NULL, to the list; 0, or 2 as above. `nodes`: a packed list of where it is to run, for
- * hooks; NULL: the strategy says that. Hooks may change the metadata, and raise: its reference has
- * to be where an error frees it. */
-int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_bytes **metadata,
-                     const ph_buf *nodes, ph_buf *scratch, size_t index);
+ * that is NULL, to the list; 0, or 2 as above. */
+int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_bytes *metadata,
+                     ph_buf *scratch, size_t index);
 
 /* ---- op.c */
 extern const luaL_Reg lph_op_functions[];
@@ -99,7 +98,8 @@ void lph_op_open(lua_State *L);
 /* (hub, spec, options) -> what ph_hub_need takes, as a light userdata; or as start_child refuses */
 int lph_op_need(lua_State *L);
 void lph_op_note_need(lua_State *L, int hub, int id); /* for watch_starts; these are indices */
-int lph_op_respec(lua_State *L); /* the same for an existing child, which needs no child_mapping */
+/* (hub, result of prepare_spec) -> what ph_hub_restart_as takes, likewise */
+int lph_op_respec(lua_State *L);
 
 /* ---- result.c */
 typedef struct lph_result lph_result;
@@ -111,8 +111,6 @@ void lph_result_free(lph_ctx *ctx, lph_result *r);
 enum { LPH_AS_RESULT, LPH_AS_LIST, LPH_AS_ENTRY }; /* as it is, formatted, its first entry alone */
 /* Resolves the future with it and takes it over. */
 void lph_result_resolve(lph_ctx *ctx, uint32_t future, lph_result *r, int form);
-/* Children that ran already count as started, unless what started was rolled back. */
-void lph_result_allow_running(lph_ctx *ctx, lph_result *r);
 /* One line for the log about the first error, if there is one. unless_there: a child that is there
  * already is none. */
 void lph_result_log(lph_ctx *ctx, const lph_result *r, const char *hub_id, bool unless_there);

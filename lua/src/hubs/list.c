@@ -7,6 +7,7 @@
 
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
+#include "process/outbox.h"
 #include "values/keys.h"
 
 enum { PIECE = 512, NOTED = 10000 /* children */ };
@@ -400,15 +401,31 @@ static int child_is_here(lua_State *L) {
   return 1;
 }
 
-/* instance_end(hub, id) -> the pid of the instance here, which ends; nil: no other one runs */
-static int instance_end(lua_State *L) {
-  lph_ctx *ctx = lph_get(L);
-  lph_hub *hub = lph_hub_arg(L, ctx, 1);
+/* child_belongs_here(hub, id) -> would the distribution strategy start such a child on this node?
+ */
+static int child_belongs_here(lua_State *L) {
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   size_t n;
   const char *id = lph_id_arg(L, 2, &n);
-  if (!hub) return lph_no_hub(L);
-  lph_push_pid(L, lph_id_fits(n) ? ph_hub_end_instance(hub->h, id, n) : 0);
+  const ph_nodeent *node = hub && lph_id_fits(n) ? ph_hub_place(hub->h, id, n, 0) : NULL;
+  lua_pushboolean(L, node && node->index == PH_SELF);
   return 1;
+}
+
+static int instance_end_now(lua_State *L) {
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  size_t n;
+  ph_pid pid = 0;
+  const char *id = lph_id_arg(L, 2, &n);
+  lua_pushboolean(L, hub && lph_id_fits(n) && ph_hub_end_instance(hub->h, id, n, &pid));
+  lph_push_pid(L, pid);
+  return 2;
+}
+
+/* instance_end(hub, id) -> has a replica on this node ended; the pid of its process, if any */
+static int instance_end(lua_State *L) {
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  return hub && !ph_hub_is_single(hub->h) ? lph_after_commit(L, instance_end_now) : 0;
 }
 
 /* ---- Surveys --------------------------------------------------------------------------------- */
@@ -470,6 +487,7 @@ const luaL_Reg lph_list_functions[] = {{"process_list", process_list},
                                        {"process_registry", process_registry},
                                        {"children_on", children_on},
                                        {"child_is_here", child_is_here},
+                                       {"child_belongs_here", child_belongs_here},
                                        {"instance_end", instance_end},
                                        {"survey", survey},
                                        {NULL, NULL}};

@@ -1,6 +1,7 @@
 /* Moves on demand: this node is drained (core/hub/drain.c), or a child goes to a node that was
  * chosen for it (core/hub/children/pin.c). Also restarts on demand. */
-#include "hub/database.h"
+#include "context/context.h"
+#include "hub/once.h"
 #include "hubs/hubs.h"
 
 typedef struct moving {
@@ -126,8 +127,8 @@ static int hub_migrate(lua_State *L) {
   return begun(L, hub, x, ph_hub_pin(hub->h, id, len, node, n, lph_due(ctx, ms), &x->is.pin));
 }
 
-/* child_restart(hub, id or spec) -> true, or false while the child starts, ends or moves; nil, err
- */
+/* child_restart(hub, id or result of prepare_spec) -> true, or false while the child starts, ends
+ * or moves; nil, err */
 static int child_restart(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_hub *hub = lph_hub_arg(L, ctx, 1);
@@ -151,21 +152,32 @@ static int child_restart(lua_State *L) {
   return 1;
 }
 
-/* respec_progress(hub, spec, the spec in its row) -> "absent", "pending" or "stored"; nil, err */
-static int respec_progress(lua_State *L) {
-  static const char *const names[] = {"absent", "pending", "stored"};
-  ph_key stored;
-  stored.p = luaL_checklstring(L, 3, &stored.n);
-  lph_pushfunction(lph_get(L), L, lph_op_respec);
-  lua_pushvalue(L, 1);
-  lua_pushvalue(L, 2);
-  lua_call(L, 2, 2);
-  if (!lua_islightuserdata(L, -2)) return 2;
-  lua_pushstring(L, names[ph_hub_respec_progress(lua_touserdata(L, -2), stored)]);
+/* spec_version(hub, id) -> the tag of the child's start, and a number that rises with each new spec
+ * of that start; nothing if the registry lacks the child */
+static int spec_version(lua_State *L) {
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  size_t len;
+  const char *id = lph_id_arg(L, 2, &len);
+  const ph_row *r = hub && lph_id_fits(len) ? ph_hub_find(hub->h, id, len) : NULL;
+  if (!r) return 0;
+  lua_pushinteger(L, (lua_Integer)ph_row_start_tag(hub->h, r));
+  lua_pushinteger(L, (lua_Integer)ph_row_spec_version(r));
+  return 2;
+}
+
+/* spec_hash(spec) -> a number that is the same for equal specs; nil, err */
+static int spec_hash(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_spec_error e;
+  size_t len;
+  ph_buf *packed = &ctx->packed;
+  if (!lph_spec_pack(ctx, L, 1, packed, &len, &e)) return lph_refuse(L, e.err, e.key, e.message);
+  lua_pushinteger(L, (lua_Integer)ph_value_hash(ph_buf_at(packed), ph_buf_size(packed)));
   return 1;
 }
 
-const luaL_Reg lph_move_functions[] = {{"respec_progress", respec_progress},
+const luaL_Reg lph_move_functions[] = {{"spec_version", spec_version},
+                                       {"spec_hash", spec_hash},
                                        {"child_restart", child_restart},
                                        {"hub_drain", hub_drain},
                                        {"undrain", undrain},

@@ -14,7 +14,16 @@ enum { PIECE = 256 /* children */ };
 /* ---- What a call holds until it is over -------------------------------------------------------
  */
 
-typedef enum form { ONE_START, STARTS, ONE_STOP, STOPS, REDISTRIBUTION, NEED, RESPEC } form;
+typedef enum form {
+  ONE_START,
+  STARTS,
+  ONE_STOP,
+  STOPS,
+  REDISTRIBUTION, /* STARTS with the option of lua/phub/hub/redistribution.lua */
+  NEED,           /* the spec of a message */
+  NEW_SPEC,       /* the spec of a restart, on the requesting node */
+  FINAL_SPEC      /* the same on the child's node: it has been altered and admitted */
+} form;
 
 /* A userdata: an error raised halfway, or the end of the process, frees it all. The registry keeps
  * one for the next call, as making and finalising it costs a tenth of a start. */
@@ -30,8 +39,9 @@ typedef struct call {
   form form;
   bool busy; /* its call is not over, or was left by an error */
   lph_options options;
-  size_t count, at; /* children asked for, and of them those that are done with */
-  bool duplicate;   /* one was asked for twice */
+  size_t count, at;   /* children asked for, and of them those that are done with */
+  bool duplicate;     /* one was asked for twice */
+  size_t final_count; /* of the specs so far, those that are not altered and admitted here */
   lua_Integer running;
   ph_op *op;
   ph_bytes *metadata; /* of all children, */
@@ -40,7 +50,6 @@ typedef struct call {
   ph_buf nodes; /* those that a child_mapping names for a child, packed */
   ph_buf lost;  /* ids that no child can have, as packed strings */
   size_t lost_count;
-  const ph_nodeent *node; /* see flight; NULL: it is not known */
 } call;
 
 /* The stack of a call. A_SLOT to A_SLOT3: what options hold. A_LATER: an error that is told once
@@ -103,7 +112,7 @@ typedef struct flight {
   ph_op_kind kind;
   uint32_t future; /* 0: nobody wants to know */
   int form;
-  bool quiet, redistribution, running_counts;
+  bool quiet, redistribution;
   bool unless_there; /* a child that is there already is no failure for the log */
   ph_buf lost;
   size_t lost_count;
@@ -143,9 +152,7 @@ static bool copy_some(flight *f) {
     f->result = NULL;
   }
   f->copied = f->result && f->copied + PIECE < count ? f->copied + PIECE : count;
-  if (f->copied < count) return true;
-  if (f->result && f->running_counts) lph_result_allow_running(f->ctx, f->result);
-  return false;
+  return f->copied < count;
 }
 
 /* Many rows are copied by a coroutine in the hub's name, which makes an error of them if there has
@@ -222,14 +229,12 @@ static flight *flight_new(call *c, uint32_t future) {
   f->future = future;
   f->form = !o->formatted ? LPH_AS_RESULT : single ? LPH_AS_ENTRY : LPH_AS_LIST;
   f->quiet = o->quiet;
-  f->running_counts = o->op.running_counts;
   f->unless_there = !o->op.check_existing;
   f->redistribution = c->form == REDISTRIBUTION;
   f->hub_pid = ph_hub_pid(c->hub->h);
   ph_buf_init(&f->lost, lph_env(c->ctx));
   ph_buf_swap(&f->lost, &c->lost);
   f->lost_count = c->lost_count;
-  f->node = c->node;
   return f;
 }
 
@@ -261,6 +266,38 @@ static int refuse_running(lua_State *L, call *c) {
   return 2;
 }
 
+/* Pushes a field of the option `redistribution`. */
+static void push_redistribution(lua_State *L, const char *field) {
+  lua_getfield(L, A_OPTIONS, "redistribution");
+  lua_getfield(L, -1, field);
+  lua_remove(L, -2);
+}
+
+/* NULL: no such node is known */
+static const ph_nodeent *intended_node(lua_State *L, const call *c) {
+  size_t n;
+  push_redistribution(L, "node");
+  const char *name = lua_tolstring(L, -1, &n);
+  const ph_nodeent *node = ph_sys_node_named(lph_sys(c->ctx), name, n);
+  lua_pop(L, 1);
+  return node;
+}
+
+/* The op's only spec, as a table [-0, +1 on the top] */
+static int push_spec(lua_State *L, const call *c) {
+  ph_op_row row;
+  ph_reader in;
+  if (!c->hub->h) return lph_error(L, PH_ENOTALIVE, NULL); /* children_init has stopped it */
+  const ph_spec *spec = ph_op_spec(c->op, 0);
+  ph_op_row_get(c->op, 0, &row);
+  lua_pushlstring(L, row.id, row.id_len);
+  int id = lua_gettop(L);
+  lph_spec_push_keys(L);
+  ph_reader_init(&in, spec->blob, spec->blob_len);
+  lph_spec_push(c->ctx, L, id, &in, id + 1);
+  return 1;
+}
+
 static int refuse_submit(lua_State *L, call *c, int err) {
   if (err == PH_EALREADY) {
     lua_settop(L, A_TOP);
@@ -288,16 +325,17 @@ static int begin(flight *f, call *c) {
 static int submit(lua_State *L, call *c) {
   static const char *const initiated[] = {"start_initiated", "start_initiated", "stop_initiated",
                                           "stop_initiated", "redistribution_initiated"};
-  bool is_unsent = c->form == NEED || c->form == RESPEC;
-  bool single = c->form == ONE_START || is_unsent;
-  int refused =
-      single || c->form == STARTS ? lph_own_admit(L, c->hub, A_WHAT, A_OPTIONS, single) : 0;
+  bool has_new_specs = c->form != ONE_STOP && c->form != STOPS && c->final_count < c->count;
+  bool single = c->form != STARTS && c->form != REDISTRIBUTION;
+  int refused = has_new_specs ? lph_own_admit(L, c->hub, A_WHAT, A_OPTIONS, single) : 0;
   if (refused) return refused;
-  if (is_unsent) {
+  if (c->form == NEW_SPEC) return push_spec(L, c);
+  if (c->form == NEED || c->form == FINAL_SPEC) {
     lua_pushlightuserdata(L, c->op);
     c->op = NULL;
     return 1;
   }
+  const ph_nodeent *node = c->form == REDISTRIBUTION ? intended_node(L, c) : NULL;
   uint32_t future = 0;
   if (c->options.awaitable || c->options.formatted)
     future = lph_future_new(c->ctx, L);
@@ -305,6 +343,7 @@ static int submit(lua_State *L, call *c) {
     lua_pushstring(L, initiated[c->form]);
   if (future) c->options.op.asker = lph_child_asker(c->ctx);
   flight *f = flight_new(c, future);
+  if (f) f->node = node;
   int err = f ? begin(f, c) : PH_ENOMEM;
   if (!err) return 1;
   lph_future_drop(c->ctx, future);
@@ -321,7 +360,8 @@ static int check_existing(lua_State *L, call *c) {
 
 static int refuse_option(lua_State *L, const call *c) {
   static const char *const functions[] = {"start_child",   "start_children",       "stop_child",
-                                          "stop_children", "children_redist_init", "a message"};
+                                          "stop_children", "children_redist_init", "a message",
+                                          "restart_child", "restart_child"};
   const lph_options *o = &c->options;
   lua_pushnil(L);
   lph_push_error(L, o->err, "%s of %s: %s: %s", ph_err_text(o->err), functions[c->form], o->key,
@@ -413,23 +453,45 @@ static bool is_duplicate(lua_State *L) {
   return yes;
 }
 
+/* True if handle_migration has got the spec on the top from the registry. */
+static bool is_moving(lua_State *L, const call *c) {
+  if (c->form != REDISTRIBUTION || !lua_istable(L, -1)) return false;
+  push_redistribution(L, "moving");
+  lua_pushliteral(L, "id");
+  lua_rawget(L, -3);
+  bool has_id = lua_rawget(L, -2) != LUA_TNIL;
+  lua_pop(L, 2);
+  return has_id;
+}
+
+/* A move must not start a child that has ended meanwhile. But a strategy that stops children by
+ * itself needs real starts. */
+static bool may_only_move(const call *c) {
+  const lph_proc *caller = c->ctx->cur->proc;
+  return caller && !caller->sent_stops;
+}
+
 /* the spec on the top, number `index` of a list (0: of none) */
 static int add_spec(lua_State *L, call *c, size_t index) {
   int from = c->options.child_metadata, mapping = c->options.child_mapping;
   ph_hub *h = c->hub->h;
   if (!h) return lph_error(L, PH_ENOTALIVE, NULL); /* a handler of a hook has stopped it */
   bool given = false, guided = mapping && ph_hub_is_guided(h);
+  bool moves = is_moving(L, c);
+  bool is_final = moves || c->form == FINAL_SPEC;
+  c->final_count += is_final;
   int refused = guided ? lph_mapping_pack(L, h, mapping, &c->nodes) : 0;
   if (!refused && from)
     refused = lph_child_metadata(c->ctx, L, from, PH_EOPTION, &c->scratch, &c->own, &given);
   if (!refused && !given) c->own = ph_bytes_ref(c->metadata);
-  if (!refused)
-    refused = lph_specs_add_at(L, c->hub, c->op, NULL, &c->own, guided ? &c->nodes : NULL,
-                               &c->scratch, index);
+  if (!refused && !is_final)
+    refused = lph_hook_alter(L, c->hub, &c->own, guided ? &c->nodes : NULL, &c->scratch);
+  if (!refused) refused = lph_specs_add_at(L, c->hub, c->op, NULL, c->own, &c->scratch, index);
   ph_bytes_unref(lph_env(c->ctx), c->own);
   c->own = NULL;
-  if (refused || !guided) return refused;
-  int err = ph_op_place(c->op, ph_buf_at(&c->nodes), ph_buf_size(&c->nodes));
+  if (refused) return refused;
+  if (moves && may_only_move(c)) ph_op_follow(c->op);
+  int err = guided ? ph_op_place(c->op, ph_buf_at(&c->nodes), ph_buf_size(&c->nodes)) : 0;
   return err ? lph_error(L, err, NULL) : 0;
 }
 
@@ -483,6 +545,19 @@ static void tell_watcher(lua_State *L, form what) {
   lua_call(L, 2, 0);
 }
 
+/* An empty list is a result of its own for a redistribution with valid options. */
+static int answer_empty_list(lua_State *L, call *c) {
+  int n = 1;
+  if (c->form != REDISTRIBUTION)
+    n = lph_error(L, PH_ENOCHILDREN, NULL);
+  else if (c->options.err)
+    n = refuse_option(L, c);
+  else
+    lua_pushliteral(L, "no_children_to_redistribute");
+  call_release(c);
+  return n;
+}
+
 static int start(lua_State *L, form what) {
   size_t n = 1;
   bool single = what != STARTS;
@@ -491,12 +566,15 @@ static int start(lua_State *L, form what) {
   if (what == ONE_START || what == STARTS) tell_watcher(L, what);
   if (!hub) return lph_no_hub(L);
   int err = single ? 0 : lph_list_length(L, A_WHAT, &n);
-  if (err) return lph_error(L, err, NULL);
+  if (err == PH_ENOTLIST) return lph_error(L, err, NULL);
   call *c = call_begin(L, hub, what, PH_OP_START, n);
   const lph_options *o = &c->options;
+  if (what == STARTS && o->is_redistribution) c->form = REDISTRIBUTION;
+  if (n == 0) return answer_empty_list(L, c);
   if (o->metadata && !o->err && pack_metadata(L, c, o->metadata)) lua_replace(L, A_LATER);
   lua_settop(L, A_TOP);
-  if (!o->err && what != RESPEC && lph_mapping_check(L, hub->h, o)) lua_replace(L, A_LATER);
+  bool has_nodes = what == NEW_SPEC || what == FINAL_SPEC; /* a guided child keeps them */
+  if (!o->err && !has_nodes && lph_mapping_check(L, hub->h, o)) lua_replace(L, A_LATER);
   lua_settop(L, A_TOP);
   return call_run(L, c, PH_OP_START, single ? read_one_spec : read_spec);
 }
@@ -525,102 +603,13 @@ int lph_op_need(lua_State *L) {
   return start(L, NEED);
 }
 
+/* prepare_spec(hub, spec, options) -> the spec of a restart, altered and admitted; or nil, err */
+static int prepare_spec(lua_State *L) {
+  return start(L, NEW_SPEC);
+}
+
 int lph_op_respec(lua_State *L) {
-  return start(L, RESPEC);
-}
-
-/* ---- Redistribution: { spec=, metadata= } ... ------------------------------------------------ */
-
-enum { A_ENTRY = A_TOP + 1 };
-
-static int refuse_entry(lua_State *L, size_t index, const char *key, const char *message) {
-  int n = lph_refuse(L, PH_ESPEC, key, message);
-  lua_pushinteger(L, (lua_Integer)index);
-  lua_setfield(L, -2, "index");
-  return n;
-}
-
-/* no other field than these */
-static const char *stranger(lua_State *L) {
-  for (lua_pushnil(L); lua_next(L, A_ENTRY); lua_pop(L, 1)) {
-    const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "?";
-    if (strcmp(key, "spec") != 0 && strcmp(key, "metadata") != 0) return key;
-  }
-  return NULL;
-}
-
-/* The metadata of the entry, else that of all: in c->metadata. 0, or 2 results. */
-static int entry_metadata(lua_State *L, call *c, size_t index) {
-  const char *key;
-  const lph_options *o = &c->options;
-  ph_bytes_unref(lph_env(c->ctx), c->metadata);
-  c->metadata = NULL;
-  lua_pushliteral(L, "metadata");
-  if (lua_rawget(L, A_ENTRY) == LUA_TNIL)
-    return o->metadata && !o->err ? pack_metadata(L, c, o->metadata) : 0;
-  const char *message = lph_metadata_wrong(L, -1, &key);
-  if (message) return refuse_entry(L, index, key, message);
-  lua_pushnil(L);
-  if (!lua_next(L, -2)) return 0; /* {} */
-  lua_pop(L, 2);
-  int refused = pack_metadata(L, c, lua_gettop(L));
-  if (!refused) return 0;
-  lua_pushinteger(L, (lua_Integer)index);
-  lua_setfield(L, -2, "index");
-  return refused;
-}
-
-/* See departures.mark. A strategy that stops children by itself needs real starts. */
-static bool only_moves(lua_State *L, const call *c) {
-  const lph_proc *caller = c->ctx->cur->proc;
-  return caller && !caller->sent_stops && luaL_getmetafield(L, A_ENTRY, "__moves") != LUA_TNIL;
-}
-
-static int read_entry(lua_State *L, call *c, size_t index) {
-  lua_settop(L, A_TOP);
-  if (lua_rawgeti(L, A_WHAT, (lua_Integer)index) != LUA_TTABLE)
-    return refuse_entry(L, index, NULL, "{ spec =, metadata = } expected");
-  const char *key = stranger(L);
-  if (key) return refuse_entry(L, index, key, "there is no such field");
-  int refused = entry_metadata(L, c, index);
-  if (refused) return refused;
-  lua_settop(L, A_ENTRY);
-  lua_pushliteral(L, "spec");
-  lua_rawget(L, A_ENTRY);
-  refused = add_spec(L, c, index);
-  if (refused) return refused;
-  if (only_moves(L, c)) ph_op_follow(c->op);
-  lua_settop(L, A_TOP);
-  return 0;
-}
-
-/* children_redist(hub, node, children_data, options). Whatever node is named, the distribution
- * strategy says where a child goes; the requests travel by themselves. */
-static int children_redist(lua_State *L) {
-  enum { NODE = 2, CHILDREN, OPTIONS };
-  size_t n, len;
-  lph_hub *hub = lph_hub_arg(L, lph_get(L), A_HUB);
-  const char *name = lph_id_arg(L, NODE, &len);
-  luaL_checktype(L, CHILDREN, LUA_TTABLE);
-  if (!lua_isnoneornil(L, OPTIONS)) luaL_checktype(L, OPTIONS, LUA_TTABLE);
-  lua_settop(L, OPTIONS);
-  const ph_nodeent *node = ph_sys_node_named(lph_sys(lph_get(L)), name, len);
-  lua_remove(L, NODE); /* now as in the other calls */
-  if (!hub) return lph_no_hub(L);
-  int err = lph_list_length(L, A_WHAT, &n);
-  if (err == PH_ENOTLIST) return lph_error(L, err, NULL);
-  call *c = call_begin(L, hub, REDISTRIBUTION, PH_OP_START, n);
-  c->node = node;
-  if (!c->options.err && lph_mapping_check(L, hub->h, &c->options)) lua_replace(L, A_LATER);
-  lua_settop(L, A_TOP);
-  c->options.op.check_existing = false; /* what runs already is where it should be */
-  c->options.op.running_counts = true;
-  if (n == 0 && !c->options.err) {
-    call_release(c);
-    lua_pushliteral(L, "no_children_to_redistribute");
-    return 1;
-  }
-  return call_run(L, c, PH_OP_START, read_entry);
+  return start(L, FINAL_SPEC);
 }
 
 /* ---- Stops ------------------------------------------------------------------------------------
@@ -694,5 +683,5 @@ const luaL_Reg lph_op_functions[] = {{"watch_starts", watch_starts},
                                      {"start_children", start_children},
                                      {"stop_child", stop_child},
                                      {"stop_children", stop_children},
-                                     {"children_redist", children_redist},
+                                     {"prepare_spec", prepare_spec},
                                      {NULL, NULL}};

@@ -285,6 +285,16 @@ static int has_members_before(lua_State *L) {
   return 1;
 }
 
+/* member_runs_before(hub, release, node) -> boolean; likewise */
+static int member_runs_before(lua_State *L) {
+  size_t n;
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  uint64_t release = check_release(L);
+  const char *name = luaL_checklstring(L, 3, &n);
+  lua_pushboolean(L, hub && ph_hub_member_runs_before(hub->h, name, n, release));
+  return 1;
+}
+
 /* forget_erased(hub, id) -> the hub's directory, if it has one here */
 static int forget_erased(lua_State *L) {
   ph_key id;
@@ -313,6 +323,7 @@ static const luaL_Reg functions[] = {{"get_pid", get_pid},
                                      {"is_locked", is_locked},
                                      {"is_partitioned", is_partitioned},
                                      {"has_members_before", has_members_before},
+                                     {"member_runs_before", member_runs_before},
                                      {"forget_erased", forget_erased},
                                      {"require_release", require_release},
                                      {NULL, NULL}};

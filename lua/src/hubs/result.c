@@ -10,7 +10,8 @@ typedef struct row {
   const char *id;
   uint16_t id_len;
   bool done;
-  bool more; /* another instance of the one before */
+  bool more;    /* another instance of the one before, and both are done */
+  bool same_id; /* another instance of the one before */
   int err;
   ph_pid pid;
   const ph_nodeent *node;
@@ -30,7 +31,7 @@ typedef struct part {
 struct lph_result {
   ph_list held; /* in ctx->results, once it has a holder */
   ph_op_kind kind;
-  bool rollback;
+  bool rollback, began_rollback;
   int form;
   size_t count, done;
   part *parts, **end; /* end: where the next rows of the op go, the ids that are lost follow */
@@ -117,10 +118,11 @@ static row row_of(const ph_op_row *from, char *id) {
 }
 
 /* p NULL: counts it and the bytes of its id */
-static size_t add_row(part *p, size_t at, const ph_op_row *of, bool more, char **ids) {
+static size_t add_row(part *p, size_t at, const ph_op_row *of, bool same_id, char **ids) {
   if (p) {
     p->rows[at] = row_of(of, *ids);
-    p->rows[at].more = more;
+    p->rows[at].same_id = same_id;
+    p->rows[at].more = same_id && p->rows[at].done;
   }
   *ids += of->id_len;
   return 1;
@@ -138,7 +140,7 @@ static size_t add_parts(const ph_op *op, size_t i, part *p, size_t at, char **id
   for (int others = 0; others < 2; others++)
     for (size_t k = 0; ph_op_instance(op, i, k, &of); k++)
       if ((of.status != PH_ROW_DONE) == others)
-        added += add_row(p, at + added, &of, !others && added > 0, ids);
+        added += add_row(p, at + added, &of, added > 0, ids);
   return added;
 }
 
@@ -157,40 +159,58 @@ bool lph_result_append(lph_ctx *ctx, lph_result *r, const ph_op *op, size_t from
     r->done += p->rows[i].done && !p->rows[i].more;
   }
   r->rollback = ph_op_rolled_back(op);
+  r->began_rollback = ph_op_began_rollback(op);
   p->next = *r->end;
   *r->end = p;
   r->end = &p->next;
   return true;
 }
 
-void lph_result_allow_running(lph_ctx *ctx, lph_result *r) {
-  if (r->rollback) return;
-  for (part *p = r->parts; p; p = p->next)
-    for (size_t i = 0; i < p->count; i++) {
-      row *w = &p->rows[i];
-      if (w->done || w->err != PH_EALREADY || !w->pid) continue;
-      w->done = true;
-      w->err = 0;
-      w->node = ph_sys_node_at(lph_sys(ctx), ph_id_node(w->pid));
-      r->done++;
+/* What a result says, in numbers of children. */
+typedef struct summary {
+  size_t children;
+  size_t done;      /* on at least one node */
+  size_t failed;    /* on at least one node */
+  size_t partial;   /* both */
+  const row *first; /* that has failed */
+} summary;
+
+static summary summarise(const lph_result *r, bool unless_there) {
+  summary s = {0};
+  for (const part *p = r->parts; p; p = p->next)
+    for (const row *w = p->rows; w < p->rows + p->count; w++) {
+      s.children += !w->same_id;
+      s.done += !w->same_id && w->done;
+      bool is_excused = unless_there && w->err == PH_EALREADY;
+      bool is_counted = w->same_id && !w[-1].done;
+      if (w->done || is_excused || is_counted) continue;
+      s.failed++;
+      s.partial += w->same_id;
+      if (!s.first) s.first = w;
     }
+  return s;
+}
+
+/* What has become of the instances that did start. */
+static void describe_rest(const lph_result *r, const summary *s, char *out, size_t size) {
+  *out = 0;
+  if (r->began_rollback && s->done)
+    snprintf(out, size, ", and a rollback %s the %zu that did",
+             r->rollback ? "has stopped" : "has yet to stop", s->done);
+  else if (s->partial)
+    snprintf(out, size, ", but %zu of these run on other nodes", s->partial);
 }
 
 void lph_result_log(lph_ctx *ctx, const lph_result *r, const char *hub_id, bool unless_there) {
-  char why[PH_REASON_TEXT];
-  const row *w = NULL; /* the first one that failed */
-  size_t failed = 0;
-  for (const part *p = r->parts; p; p = p->next)
-    for (size_t i = 0; i < p->count; i++) {
-      const row *at = &p->rows[i];
-      if (at->done || (unless_there && at->err == PH_EALREADY)) continue;
-      if (!failed++) w = at;
-    }
+  char why[PH_REASON_TEXT], rest[100];
+  summary s = summarise(r, unless_there);
+  const row *w = s.first;
   if (!w) return;
-  ph_logf(lph_env(ctx), PH_LOG_WARN, "hub %s: %zu of %zu children did not %s; %.*s: %s%s%s", hub_id,
-          failed, r->count, r->kind == PH_OP_START ? "start" : "stop",
-          (int)(w->id_len < 100 ? w->id_len : 100), w->id, w->err ? ph_err_code(w->err) : "",
-          w->err && w->reason ? ": " : "",
+  describe_rest(r, &s, rest, sizeof rest);
+  ph_logf(lph_env(ctx), PH_LOG_WARN, "hub %s: %zu of %zu children did not %s%s%s; %.*s: %s%s%s",
+          hub_id, s.failed, s.children, r->kind == PH_OP_START ? "start" : "stop",
+          s.partial ? " on every node" : "", rest, (int)(w->id_len < 100 ? w->id_len : 100), w->id,
+          w->err ? ph_err_code(w->err) : "", w->err && w->reason ? ": " : "",
           w->reason ? ph_reason_show(lph_sys(ctx), w->reason, why) : "");
 }
 

@@ -337,8 +337,9 @@ int lph_specs_check_at(lph_ctx *ctx, lua_State *L, int seen, ph_specs *specs, ph
   return 0;
 }
 
-static int add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_bytes *metadata,
-                  ph_buf *scratch, size_t index) {
+int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_bytes *metadata,
+                     ph_buf *scratch, size_t index) {
+  if (!hub->h) return lph_error(L, PH_ENOTALIVE, NULL); /* a handler of a hook has stopped it */
   lph_spec_error e;
   ph_specs *specs = ph_hub_specs(hub->h);
   ph_spec *spec;
@@ -361,14 +362,6 @@ static int add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_by
   if (err) return lph_error(L, err, NULL);
   lua_settop(L, at - 1);
   return 0;
-}
-
-int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_bytes **metadata,
-                     const ph_buf *nodes, ph_buf *scratch, size_t index) {
-  int refused = lph_hook_alter(L, hub, metadata, nodes, scratch);
-  if (refused) return refused;
-  if (!hub->h) return lph_error(L, PH_ENOTALIVE, NULL); /* a handler has stopped it */
-  return add_at(L, hub, op, list, *metadata, scratch, index);
 }
 
 /* ---- Back to Lua ---------------------------------------------------------------------------- */

@@ -221,6 +221,8 @@ static int give_specs(lua_State *L, void *arg) {
     lua_newtable(L);
   }
   copy(L, a->ctx, 2);
+  lua_pushnil(L);
+  lua_setfield(L, -2, "redistribution"); /* phub's own option */
   return 2;
 }
 

@@ -4,7 +4,6 @@
 static hs *world(uint64_t seed, int nodes) {
   hs *s = hs_new(seed);
   hs_form(s, nodes);
-  hs_options.check_existing = false;
   return s;
 }
 
@@ -13,12 +12,14 @@ static void end(hs *s) {
   hs_options = (ph_op_options){.timeout = 10000, .await_timeout = 60000, .check_existing = true};
 }
 
-/* c0 runs already, so that the start of c0 .. c9 fails in part */
+/* An earlier start of c0 wins, so that the start of c0 .. c9 fails in part */
 static void start(hs *s, hs_op *o, const char *fn) {
-  hs_start_all(s, 0, 0, 1, "ok");
-  hs_ms(s, 10);
+  hs_op earlier;
+  assert_int_equal(hs_start(s, 0, &earlier, 0, 1, "ok", "permanent"), 0);
   hs_options.rollback = true;
   assert_int_equal(hs_start(s, 0, o, 0, 10, fn, "permanent"), 0);
+  hs_op_wait(s, &earlier, 100);
+  hs_op_end(&earlier);
 }
 
 static void it_is_part_of_the_whole_time(void **state) {
@@ -38,14 +39,13 @@ static void it_is_part_of_the_whole_time(void **state) {
   }
 }
 
-/* One waits for a start on another node until the time of all is over. */
+/* One waits for an earlier start until the time of all is over. */
 static void it_ends_all_of_many_though_it_is_late(void **state) {
   (void)state;
   enum { MANY = 9000 };
   hs *s = world(4, 2);
   hs_op never, o;
-  assert_int_equal(hs_start(s, 1, &never, 0, 1, "never", "permanent"), 0);
-  hs_ms(s, 10);
+  assert_int_equal(hs_start(s, 0, &never, 0, 1, "never", "permanent"), 0);
   hs_options.await_timeout = 1000;
   hs_options.rollback = true;
   assert_int_equal(hs_start(s, 0, &o, 0, MANY, "ok", "permanent"), 0);

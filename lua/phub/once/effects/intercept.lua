@@ -280,8 +280,10 @@ local function request(kind, is_single, act, hub, children, options)
   if not (self and ids and ids[1] and is_valid and coroutine.isyieldable() and journal.records_requests(self)) then
     return intercept.effect(act, hub, children, options)
   end
-  return requests.make(self, run, { kind = kind, hub = hub_id, ids = ids, options = options or NO_OPTIONS,
-    submit = function(all_options) return act(hub, children, all_options) end })
+  local described = { kind = kind, hub = hub_id, ids = ids, options = options or NO_OPTIONS,
+    submit = function(all_options) return act(hub, children, all_options) end }
+  if not requests.has_entry(self, run, described) then return intercept.effect(act, hub, children, options) end
+  return requests.make(self, run, described)
 end
 
 function intercept.start_child(...) return request("start", true, ...) end

@@ -9,6 +9,8 @@ local entries = require "phub.once.replay.entries"
 local future = require "phub.future"
 local journal = require "phub.once.replay.journal"
 local lives = require "phub.once.base.lives"
+local rehearsal = require "phub.once.replay.rehearsal"
+local release = require "phub.internal.release"
 local values = require "phub.once.base.values"
 
 local requests = {}
@@ -160,6 +162,34 @@ local function await_result(self, run, request, entry, pending, complete)
   end)
 end
 
+local function new_entry(request)
+  return {
+    kind = request.kind,
+    hub = request.hub,
+    body = values.pack(request.ids, "children"),
+    had_child = request.kind == "start" and has_existing(request) or nil,
+    is_redistribution = request.options.redistribution and true,
+  }
+end
+
+--- False for a redistribution that 0.8.0 has made or may replay, because that release gives it no entry.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param request phub.once.request
+---@return boolean
+function requests.has_entry(self, run, request)
+  if not request.options.redistribution then return true end
+  local recorded
+  if run.rehearses then
+    recorded = rehearsal.next_entry(run)
+  elseif journal.is_retracing(self, run) then
+    recorded = journal.next_required(self, run)
+  else
+    return release.require(self.hub, release.V0_9)
+  end
+  return recorded ~= nil and recorded.is_redistribution == true and entries.match(recorded, new_entry(request))
+end
+
 --- Makes a start or a stop, and returns what the hub's function returns.
 ---@param self phub.once.instance
 ---@param run phub.once.run
@@ -167,8 +197,7 @@ end
 ---@return any
 ---@return phub.error?
 function requests.make(self, run, request)
-  local new = { kind = request.kind, hub = request.hub, body = values.pack(request.ids, "children"),
-    had_child = request.kind == "start" and has_existing(request) or nil }
+  local new = new_entry(request)
   local entry, number = journal.next_entry(self, run, new)
   run.has_acted = true
   if entry.outcome and entry.outcome.error then return values.result(entry.outcome) end

@@ -39,6 +39,7 @@ local entries = {}
 ---@field refusal? phub.error  was raised instead, for a reason that a replay may not find
 ---@field sent? true  a cast that is in the outbox, or has been
 ---@field starts? integer[]  of a stop: for each id, the tag of the start that it is bound to
+---@field is_redistribution? true  of a start, since 0.9.0: `children_redist_init` has made it
 ---@field had_child? true  of a start: some id had a child already
 ---@field result? phub.once.outcome  of a start or stop: what its future gives
 ---@field timeouts? integer  of a start or stop: how often the callback has found that future not done

@@ -1,0 +1,316 @@
+-- Requests take one path whoever makes them, mean the same in each state of a child, and report what has happened.
+local distributor = require "phub.distributor"
+local phub = require "phub"
+local testing = require "phub.testing"
+
+local DATABASE = "postgresql://simulated/db"
+
+-- A node's `package.loaded.seat` is its module of children, and has what the node has seen.
+local function setup(options)
+  local seat = { ends = 0, altered = 0, admitted = 0, forwarded = {} }
+  function seat.spec(id, fields)
+    local spec = { id = id, start = { "seat", "start", {} } }
+    for name, value in pairs(fields or {}) do spec[name] = value end
+    return spec
+  end
+  function seat.start(...)
+    if seat.is_broken or ... == "broken" then return nil, "broken" end
+    phub.process.sleep(seat.start_ms or 0)
+    return phub.gen_server.start_link(seat, { ... })
+  end
+  function seat.init(marks) return { marks = marks } end
+  function seat.alter_handover_state(state) return state end
+  function seat.handle_call(state) return state.marks end
+  package.loaded.seat = seat
+
+  local function alter(data)
+    seat.altered = seat.altered + 1
+    seat.metadata = data.metadata
+    if options.marks then table.insert(data.spec.start[3], phub.node.self() .. " " .. seat.altered) end
+    data.spec.sleep_after = data.spec.sleep_after or options.sleep_after
+    return data
+  end
+  local function note_forwarded(list)
+    for _, entry in ipairs(list) do table.insert(seat.forwarded, entry.node) end
+  end
+  local strict = setmetatable({ name = "strict" }, { __index = phub.strategy.distribution.consistent_hashing {} })
+  function strict.children_init(_, _, specs, start_options)
+    seat.admitted = seat.admitted + 1
+    seat.options = start_options
+    if specs[1].shutdown == 13 then return nil, { code = "unlucky", message = "not 13" } end
+    return true
+  end
+  assert(phub.start_link {
+    hub_id = "h",
+    storage = options.storage,
+    distribution_strategy = options.admits and strict or nil,
+    redundancy_strategy = options.factor and
+      phub.strategy.redundancy.replication { replication_factor = options.factor },
+    child_specs = options.static and { seat.spec("static", { durable = true }) },
+    hooks = {
+      [phub.hook.child_data_alter] = { { id = "mark", fn = alter } },
+      [phub.hook.registry_pid_removed] = { { id = "count", fn = function() seat.ends = seat.ends + 1 end } },
+      [phub.hook.forwarded_migration] = { { id = "note", fn = note_forwarded } },
+    },
+  })
+end
+
+local function new_cluster(nodes, options)
+  local cluster = testing.cluster { nodes = nodes, delays = { network = 5 }, setup = function() setup(options) end }
+  cluster:settle()
+  return cluster
+end
+
+local function get(name) return package.loaded.seat[name] end
+
+local function set(name, value) package.loaded.seat[name] = value end
+
+local function start(fields, metadata)
+  local future = phub.start_child("h", package.loaded.seat.spec("a", fields), { awaitable = true, metadata = metadata })
+  return assert(future:await():format())
+end
+
+local function restart(fields) return phub.restart_child("h", package.loaded.seat.spec("a", fields)) end
+
+local function redistribute(node, fields)
+  local children = { { spec = package.loaded.seat.spec("a", fields), metadata = { tag = "t" } } }
+  local result, err = phub.future.await(distributor.children_redist_init("h", node, children, { awaitable = true }))
+  return result and { status = result.status, nodes = result:nodes() }, err
+end
+
+local function terminate() return assert(distributor.children_terminate("h", { "a" }))[1].result end
+
+local function count_instances() return phub.child_lookup("h", "a") and #phub.get_pids("h", "a") end
+
+local function break_instance()
+  package.loaded.seat.is_broken = true
+  phub.process.kill(phub.process_list("h", "local").a, "kill")
+  phub.process.sleep(200)
+end
+
+-- The node that runs the child, and one that does not.
+local function find_holder(cluster)
+  for number, node in ipairs(cluster) do
+    local is_here = node:run(function() return phub.process_list("h", "local").a ~= nil end)
+    if is_here then return node, cluster[number % #cluster + 1] end
+  end
+end
+
+describe("the new spec of a restart", function()
+  for name, options in pairs { single = {}, replicated = { factor = 2 }, database = { storage = DATABASE } } do
+    it("is altered and admitted once, on the requesting node: " .. name, function()
+      options.marks, options.admits = true, true
+      local cluster <close> = new_cluster(3, options)
+      local requester = cluster[3]
+      cluster[1]:run(start, nil, { tag = "first" })
+      cluster:settle()
+      assert(requester:run(restart, { shutdown = 1000 }))
+      cluster:sleep(5000)
+      for number, count in ipairs { 1, 0, 1 } do
+        assert.same({ count, count }, { cluster[number]:run(get, "altered"), cluster[number]:run(get, "admitted") })
+      end
+      assert.same({ tag = "first" }, requester:run(get, "metadata"))
+      assert.equal(options.factor or 1, requester:run(get, "ends"))
+      requester:run(function(mark)
+        for _, pid in ipairs(phub.get_pids("h", "a")) do
+          assert(table.concat(phub.gen_server.call(pid, "marks")) == mark)
+        end
+      end, requester.name .. " 1")
+      assert.equal("unlucky", select(2, requester:run(restart, { shutdown = 13 })).code)
+    end)
+  end
+
+  it("does not undo a concurrent one in a database", function()
+    local cluster <close> = new_cluster(3, { storage = DATABASE })
+    cluster[1]:run(start, { durable = true })
+    for _, shutdown in ipairs { 2000, 1000 } do -- in the second round, one node repeats a spec of the first
+      for number = 1, 2 do
+        cluster[number]:run(function(fields)
+          phub.process.spawn(function() set("result", restart(fields)) end)
+        end, { durable = true, shutdown = number * shutdown })
+      end
+      cluster:sleep(5000)
+      assert.same({ true, true }, { cluster[1]:run(get, "result"), cluster[2]:run(get, "result") })
+    end
+    assert.is_true(cluster[3]:run(get, "ends") <= 4)
+  end)
+end)
+
+describe("children_redist_init", function()
+  it("is admitted like a start", function()
+    local cluster <close> = new_cluster(1, { admits = true })
+    assert.equal("unlucky", select(2, cluster[1]:run(redistribute, "x", { shutdown = 13 })).code)
+    assert.is_nil(cluster[1]:run(count_instances))
+    local options = { awaitable = true, check_existing = false, child_metadata = { a = { tag = "t" } } }
+    assert.same(options, cluster[1]:run(get, "options"))
+  end)
+
+  it("waits for the commit of a durable caller", function()
+    local cluster <close> = new_cluster(2, {})
+    cluster[1]:run(start, { durable = true })
+    cluster:sleep(3000)
+    cluster:set_delays { network = 200 }
+    assert.is_true(find_holder(cluster):run(function()
+      local seat = package.loaded.seat
+      function seat.handle_cast(state, what)
+        state.last = what
+        local began = phub.process.now()
+        if what == "act" then distributor.children_redist_init("h", "x", { { spec = seat.spec "b" } }) end
+        seat.waited = phub.process.now() - began
+      end
+      phub.cast("h", "a", "intend")
+      phub.cast("h", "a", "act")
+      phub.process.sleep(3000)
+      return seat.waited > 300
+    end))
+  end)
+
+  it("is not repeated by the replay of a callback", function()
+    local cluster <close> = new_cluster(1, { storage = DATABASE })
+    assert.same({ "ok", 2, 2 }, cluster[1]:run(function()
+      local seat, attempts = package.loaded.seat, 0
+      function seat.handle_call()
+        local future = distributor.children_redist_init("h", "x", { { spec = seat.spec "b" } }, { awaitable = true })
+        local status = future:await().status
+        phub.gen_server.step("after", function() return true end)
+        attempts = attempts + 1
+        if attempts == 1 then phub.process.kill(phub.process.self(), "kill") end
+        return status
+      end
+      local spec = seat.spec("a", { durable = true, exactly_once = true })
+      local status = assert(phub.call("h", spec, "go", { key = "k", timeout = 30000 }))
+      return { status, attempts, seat.altered }
+    end))
+  end)
+
+  it("lists all replicas of a child that exists, and forwards it only from a node without one", function()
+    local cluster <close> = new_cluster(3, { factor = 2 })
+    local nodes = cluster[1]:run(redistribute, "x").nodes
+    cluster:settle()
+    assert.equal(2, #nodes)
+    for _, node in ipairs(cluster) do
+      cluster[1]:run(set, "forwarded", {})
+      assert.same({ status = "ok", nodes = nodes }, cluster[1]:run(redistribute, node.name))
+      cluster:sleep(100)
+      local has_replica = node.name == nodes[1] or node.name == nodes[2]
+      assert.equal(has_replica and 0 or 1, #cluster[1]:run(get, "forwarded"))
+    end
+  end)
+end)
+
+describe("a child without a process", function()
+  local SLEEPS = { durable = true, sleep_after = 1000 }
+  local STATES = {
+    { name = "sleeps", fields = SLEEPS },
+    { name = "sleeps in a database", fields = SLEEPS, storage = DATABASE },
+    { name = "backs off", is_broken = true },
+  }
+
+  local function prepare(state)
+    local cluster = new_cluster(2, { storage = state.storage })
+    cluster[1]:run(start, state.fields)
+    if state.is_broken then find_holder(cluster):run(break_instance) else cluster:sleep(10000) end
+    assert.is_nil(cluster[1]:run(function() return phub.get_pid("h", "a") end))
+    return cluster
+  end
+
+  for _, state in ipairs(STATES) do
+    it("counts as started for a redistribution if it " .. state.name, function()
+      local cluster <close> = prepare(state)
+      assert.same({ status = "ok", nodes = {} }, cluster[1]:run(redistribute, "x", state.fields))
+    end)
+
+    it("causes no rollback without check_existing if it " .. state.name, function()
+      local cluster <close> = prepare(state)
+      local result = cluster[1]:run(function()
+        local specs = { package.loaded.seat.spec "a", { id = "b", start = { "spec.support.children", "start" } } }
+        local options = { awaitable = true, check_existing = false, on_failure = "rollback" }
+        local result = phub.start_children("h", specs, options):await()
+        return { result.rollback, result.errors[1].reason, phub.get_pid("h", "b") ~= nil }
+      end)
+      assert.same({ false, "already_started", true }, result)
+    end)
+
+    it("is terminated by exactly one node if it " .. state.name, function()
+      local cluster <close> = prepare(state)
+      local results = { cluster[1]:run(terminate), cluster[2]:run(terminate) }
+      table.sort(results)
+      assert.same({ "not_found", "ok" }, results)
+      assert.equal("no_child", cluster[1]:run(function() return select(2, phub.call("h", "a", "marks")).code end))
+    end)
+  end
+end)
+
+describe("children_terminate", function()
+  local TROUBLES = {
+    ["the local replica backs off"] = function(cluster) cluster[1]:run(break_instance) end,
+    ["the other replica backs off"] = function(cluster) cluster[2]:run(break_instance) end,
+    ["the other replica is starting"] = function(cluster)
+      cluster[2]:run(set, "start_ms", 3000)
+      assert.equal("ok", cluster[2]:run(terminate))
+    end,
+    ["the local replica is starting"] = function(cluster)
+      cluster[1]:run(set, "start_ms", 3000)
+      assert.equal("ok", cluster[1]:run(terminate))
+      cluster:sleep(100)
+    end,
+  }
+  for name, cause in pairs(TROUBLES) do
+    it("keeps a replicated child while " .. name, function()
+      local cluster <close> = new_cluster(2, { factor = 2 })
+      cluster[1]:run(start)
+      cause(cluster)
+      assert.equal("ok", cluster[1]:run(terminate))
+      for _, node in ipairs(cluster) do node:run(set, "is_broken", false) end
+      cluster:sleep(10000)
+      assert.equal(2, cluster[1]:run(count_instances))
+    end)
+  end
+
+  for factor = 1, 2 do
+    it(("returns when no registry lists the instance, of %d"):format(factor), function()
+      local cluster <close> = new_cluster(4, { factor = factor })
+      cluster[1]:run(start)
+      cluster:slow(1, 200)
+      local holder = find_holder(cluster)
+      local old = holder:run(function() return tostring(phub.get_pid("h", "a")) end)
+      assert.equal("ok", holder:run(terminate))
+      for _, node in ipairs(cluster) do
+        node:run(function()
+          for _, pid in ipairs(phub.get_pids("h", "a")) do assert(tostring(pid) ~= old, "still listed") end
+        end)
+      end
+    end)
+  end
+end)
+
+describe("the log", function()
+  local function start_unawaited(on_failure)
+    local spec = package.loaded.seat.spec
+    local specs = { spec "a", spec "b", spec("c", { start = { "seat", "start", { "broken" } } }) }
+    assert(phub.start_children("h", specs, { on_failure = on_failure }))
+    phub.process.sleep(3000)
+  end
+
+  it("mentions a rollback", function()
+    local cluster <close> = new_cluster(2, {})
+    cluster[1]:run(start_unawaited, "rollback")
+    local line = "1 of 3 children did not start, and a rollback has stopped the 2 that did; c: broken"
+    assert.matches(line, tostring(cluster:log()), 1, true)
+  end)
+
+  it("counts children, and not their instances", function()
+    local cluster <close> = new_cluster(3, { factor = 3 })
+    for number = 2, 3 do cluster[number]:run(set, "is_broken", true) end
+    cluster[1]:run(start_unawaited, "continue")
+    local line = "3 of 3 children did not start on every node, but 2 of these run on other nodes; a: broken"
+    assert.matches(line, tostring(cluster:log()), 1, true)
+  end)
+
+  it("warns of a handler that lets a static child sleep, which then stays awake", function()
+    local cluster <close> = new_cluster(1, { static = true, sleep_after = 1000 })
+    cluster:sleep(10000)
+    assert.is_true(cluster[1]:run(function() return phub.get_pid("h", "static") ~= nil end))
+    assert.matches("sets sleep_after, which static children ignore", tostring(cluster:log()), 1, true)
+  end)
+end)

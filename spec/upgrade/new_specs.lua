@@ -1,0 +1,71 @@
+-- The new spec of a restart is altered once, whichever release requests it or runs the child. `make mixed` runs this.
+--
+--   eval "$(make env)"; lua5.4 spec/upgrade/new_specs.lua OTHER_TREE
+local cluster = require "spec.support.cluster"
+local eventually = require "spec.support.eventually"
+local os_process = require "spec.support.os_process"
+local servers = require "spec.support.servers"
+
+local tree = assert(arg[1], "which other tree?")
+local OLD = {
+  LUA_PATH = (("@/lua/?.lua;@/lua/?/init.lua;./?.lua;;"):gsub("@", tree)), LUA_CPATH = tree .. "/build/release/?.so;;",
+}
+local WAIT_MS = 60000
+
+-- With a database, a requester of the previous release needs a handler whose result is always the same.
+local START = [[
+  local hub_id, storage, varies = ...
+  ALTERED, ENDS = 0, 0
+  local function alter(data)
+    local args = data.spec.start[3][1]
+    ALTERED = ALTERED + 1
+    args.marks = args.marks + 1
+    args.number = varies and ALTERED or nil
+    return data
+  end
+  local hooks = {
+    [phub.hook.child_data_alter] = { { id = "mark", fn = alter } },
+    [phub.hook.registry_pid_removed] = { { id = "count", fn = function() ENDS = ENDS + 1 end } },
+  }
+  assert(phub.start_link { hub_id = hub_id, storage = storage or nil, hooks = hooks }) ]]
+
+local PLACE = [[
+  local hub_id = ...
+  assert(phub.call(hub_id, require "spec.support.children".spec("a", { marks = 0 }), "args", 30000))
+  assert(phub.migrate_child(hub_id, "a", phub.node.self()))
+  ALTERED, ENDS = 0, 0 ]]
+
+local RESTART = [[
+  local hub_id, round = ...
+  ALTERED = 0
+  assert(phub.restart_child(hub_id, require "spec.support.children".spec("a", { marks = 0, round = round })))
+  return phub.call(hub_id, "a", "args") ]]
+
+local server, c = servers.postgres(), cluster.start(0, { hub = false })
+
+local function check(hub_id, storage, old, new)
+  for _, node in ipairs { old, new } do node:eval_within(WAIT_MS, START, hub_id, storage, not storage) end
+  for _, node in ipairs { old, new } do
+    eventually(function() return #node:eval("return phub.nodes(...)", hub_id) == 1 end, WAIT_MS)
+  end
+  for round, pair in ipairs { { new, old }, { old, new }, { new, new } } do
+    local requester, holder = pair[1], pair[2]
+    holder:eval_within(WAIT_MS, PLACE, hub_id)
+    local args = requester:eval_within(WAIT_MS, RESTART, hub_id, round)
+    assert(args.round == round and args.marks == 1, ("round %d has altered the spec %d times"):format(round, args.marks))
+    assert(holder:eval "return ENDS" == 1, "the child has restarted more than once")
+    if holder == old then assert(new:eval "return ALTERED" == 0, "the requester has called its handler in vain") end
+  end
+end
+
+local ok, err = pcall(function()
+  local old, new = c:add { env = OLD }, c:add()
+  c:settle()
+  check("plain", false, old, new)
+  check("stored", server.url, old, new)
+  for _, node in ipairs { old, new } do node:stop(WAIT_MS) end
+end)
+server:stop()
+os_process.finish()
+assert(ok, err)
+print("ok", "the new spec of a restart is altered once between the releases")
