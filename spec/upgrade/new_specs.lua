@@ -52,7 +52,7 @@ local function check(hub_id, storage, old, new)
     local requester, holder = pair[1], pair[2]
     holder:eval_within(WAIT_MS, PLACE, hub_id)
     local args = requester:eval_within(WAIT_MS, RESTART, hub_id, round)
-    assert(args.round == round and args.marks == 1, ("round %d has altered the spec %d times"):format(round, args.marks))
+    assert(args.round == round and args.marks == 1, ("round %d has %d marks"):format(round, args.marks))
     assert(holder:eval "return ENDS" == 1, "the child has restarted more than once")
     if holder == old then assert(new:eval "return ALTERED" == 0, "the requester has called its handler in vain") end
   end

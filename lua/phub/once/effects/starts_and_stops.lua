@@ -7,10 +7,10 @@ local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local entries = require "phub.once.replay.entries"
 local future = require "phub.future"
+local gates = require "phub.internal.release"
 local journal = require "phub.once.replay.journal"
 local lives = require "phub.once.base.lives"
 local rehearsal = require "phub.once.replay.rehearsal"
-local release = require "phub.internal.release"
 local values = require "phub.once.base.values"
 
 local requests = {}
@@ -185,7 +185,7 @@ function requests.has_entry(self, run, request)
   elseif journal.is_retracing(self, run) then
     recorded = journal.next_required(self, run)
   else
-    return release.require(self.hub, release.V0_9)
+    return gates.require(self.hub, gates.V0_9)
   end
   return recorded ~= nil and recorded.is_redistribution == true and entries.match(recorded, new_entry(request))
 end
