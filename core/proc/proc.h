@@ -91,7 +91,9 @@ typedef enum ph_class {
   PH_C_MERGE,   /* nobody waits: the state of one that ends, while this one has worked, too */
   PH_C_MARK,    /* ph_marked tells the parent that all before it has been handled */
   PH_C_SAVE,    /* the process is durable, and is to save its state: see ph_hub_save */
-  PH_C_TIMER    /* for the behaviour that has sent it to itself by ph_send_after: ref, that timer */
+  PH_C_TIMER,   /* for the behaviour that has sent it to itself by ph_send_after: ref, that timer */
+  PH_C_REFUSAL  /* only for ph_hub_reply: the call fails with PH_EREFUSED, and `value` as the reason
+                 */
 } ph_class;
 
 typedef enum ph_form {

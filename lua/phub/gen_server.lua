@@ -17,6 +17,7 @@
 require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
+local refusal = require "phub.internal.refusal"
 require "phub.internal.wrapped"
 
 ---@alias phub.server phub.dest|{ hub: any, child: string|phub.hub_child_spec }
@@ -62,6 +63,10 @@ local gen_server = {
   step = core.server_step,
   --- As the reply of handle_call: it comes later, by `reply`.
   noreply = core.noreply,
+  --- As a reply: the caller gets `nil, err`, with the code `refused`, `err.reason` and `err.details`.
+  --- A phub error as the reason is passed on with its own code, and `err.forwarded`.
+  ---@type fun(reason: any, details?: any): phub.refusal
+  refusing = refusal.new,
   --- As the result of a callback (the reply of handle_call): the server stops with that reason, and
   --- answers the call if a reply is given.
   ---@type fun(reason: any, reply?: any): table

@@ -37,6 +37,11 @@ static void answer(ph_sys *sys, ph_msg *m, int err) {
     return;
   }
   ph_ref ref = m->ref;
+  if (!err && m->cls == PH_C_REFUSAL) {
+    ph_refuse(sys, ref, PH_EREFUSED, m->value);
+    ph_msg_free(sys, m);
+    return;
+  }
   if (!err && (err = ph_reply(sys, 0, ref, m)) == 0) return;
   ph_refuse(sys, ref, err,
             ph_reason_get(sys, err == PH_EEXIT ? PH_REASON_SHUTDOWN : PH_REASON_NOMEM));

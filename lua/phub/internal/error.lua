@@ -12,7 +12,8 @@ core.own(debug.getinfo(1, "S").source:match "^(.*/)internal/error%.lua$")
 ---@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"asleep"  why a child does not run (code "timeout")
 ---@field reason? any  why a process ended (code "exit"), or a child last failed (waiting = "backoff", "state")
 ---@field id? string  `ruined`: the child whose copies are all damaged
----@field details? any  of an actor's refusal (code "refused"), which also has a `reason`
+---@field details? any  of a refusal (code "refused"), which also has a `reason`
+---@field forwarded? true  the server has handled the call, and has passed this error on with gen_server.refusing
 ---@field rolled_back? true  `exit` from an exactly_once child: the callback has failed, and has had no effect
 ---@field suspended? true  `exit` from an exactly_once child: the callback has failed, and may complete later
 ---@field limit? "max_key_memory"|"outbox"  `busy`: the limit that has refused the call

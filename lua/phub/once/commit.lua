@@ -11,6 +11,7 @@ local journal = require "phub.once.replay.journal"
 local keys = require "phub.once.delivery.keys"
 local outbox = require "phub.once.delivery.outbox"
 local records = require "phub.once.base.records"
+local refusal = require "phub.internal.refusal"
 local values = require "phub.once.base.values"
 
 local commit = {}
@@ -38,7 +39,7 @@ local function reply_to(self, from, outcome)
   if type(from) == "table" then
     inbox.resolve(self, from, outcome)
   elseif outcome.error then
-    core.once_refuse(from, outcome.error)
+    core.server_reply(from, refusal.of(outcome.error))
   else
     core.server_reply(from, core.once_unpack(outcome.reply))
   end
@@ -51,6 +52,10 @@ local function outcome_of(run) return run.outcome or run.is_stopping and values.
 -- So does a cast in a batch, whose repetition would come after the next cast.
 local function answer_unchanged(self, run)
   local outcome = { reply = run.outcome.reply, unchanged = true }
+  if not outcome.reply then
+    outcome.error = run.outcome.error
+    outcome.had_effect = run.outcome.had_effect
+  end
   local is_slow = not run.skips_receipt and core.now() - run.began_at >= SLOW_READ_MS
   if is_slow or self.running_batch then
     inbox.conclude(self, run.message, outcome, run.caller)

@@ -141,16 +141,37 @@ int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
   return err;
 }
 
-int lph_save_reply(const lph_task *t, ph_ref from, ph_msg *m) {
+/* The durable server whose commit an answer to this call waits for, or NULL. */
+static inline const lph_proc *holder_of(const lph_task *t, ph_ref from) {
   ph_sys *s = t->ctx->sys;
   const lph_proc *lp = t->proc;
-  if (!s->some_save) return ph_reply(s, 0, from, m);
-  if (!lp || !lp->module || !lp->p->saves) {
-    const ph_proc *p = ph_call_target(s, from);
-    lp = p && p->saves && lph_is_lua(p) ? p->data : NULL;
+  if (!s->some_save) return NULL;
+  if (lp && lp->module && lp->p->saves) return lp;
+  const ph_proc *p = ph_call_target(s, from);
+  lp = p && p->saves && lph_is_lua(p) ? p->data : NULL;
+  return lp && lp->module ? lp : NULL;
+}
+
+static inline void hold_answer(const lph_proc *holder, ph_ref from, ph_msg *m) {
+  ph_hub_reply(holder->p, from, m);
+  if (!holder->task) ph_hub_replied(holder->p); /* else its callback may have changed more */
+}
+
+int lph_save_reply(const lph_task *t, ph_ref from, ph_msg *m) {
+  const lph_proc *holder = holder_of(t, from);
+  if (!holder) return ph_reply(t->ctx->sys, 0, from, m);
+  hold_answer(holder, from, m);
+  return 0;
+}
+
+int lph_save_refusal(const lph_task *t, ph_ref from, ph_bytes *error) {
+  const lph_proc *holder = holder_of(t, from);
+  if (!holder) {
+    ph_refuse(t->ctx->sys, from, PH_EREFUSED, error);
+    return 0;
   }
-  if (!lp || !lp->module) return ph_reply(s, 0, from, m);
-  ph_hub_reply(lp->p, from, m);
-  if (!lp->task) ph_hub_replied(lp->p); /* else its callback may have changed more */
+  ph_msg *m = ph_msg_shared(t->ctx->sys, PH_C_REFUSAL, error);
+  if (!m) return PH_ENOMEM;
+  hold_answer(holder, from, m);
   return 0;
 }

@@ -19,5 +19,7 @@ void lph_push_module_name(lua_State *L, int idx);
 /* As ph_reply, by whoever runs now. If such a server was called, or answers, that waits until what
  * it has changed is kept. */
 int lph_save_reply(const lph_task *t, ph_ref from, ph_msg *m) PH_MUST_CHECK;
+/* The same for a packed error, which the caller gets whatever its code. No hub repeats the call. */
+int lph_save_refusal(const lph_task *t, ph_ref from, ph_bytes *error) PH_MUST_CHECK;
 
 #endif

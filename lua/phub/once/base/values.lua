@@ -1,5 +1,6 @@
 -- The values that exactly-once messages are made of: ids, envelopes, packed bodies and outcomes.
 local core = require "phub.core"
+local refusal = require "phub.internal.refusal"
 
 local values = {}
 
@@ -8,7 +9,7 @@ local values = {}
 ---@field error? any
 ---@field is_interrupted? true  a cancel has ended the step before its function began
 ---@field is_rolled_back? true  of an SQL transaction: no attempt has written anything, or ever will
----@field had_effect? true  in spite of the error
+---@field had_effect? true  in spite of the error, unless it is `unchanged`. Such a call is never made again
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field changes? phub.once.changes  of a step: the fields of the state that its function has changed
 ---@field row_changes? phub.once.row_changes  of a step: the same for rows
@@ -105,6 +106,8 @@ end
 function values.reply(value)
   local packed, err = core.once_pack(value, "reply")
   if packed then return { reply = packed } end
+  if refusal.is(value) then packed, err = core.once_pack(value[1], "reply") end
+  if packed then return { error = core.once_unpack(packed), had_effect = true } end
   return { error = err, had_effect = true }, err
 end
 
