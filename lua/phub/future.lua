@@ -1,5 +1,6 @@
 -- Futures: values that come later, for any number of waiters.
 require "phub.internal.lua_version"
+local async = require "phub.internal.async"
 local callable = require "phub.internal.callable"
 local closing = require "phub.internal.closing"
 local core = require "phub.core"
@@ -46,6 +47,16 @@ function future.new(mistake)
   return core.future_new()
 end
 
+--- Runs fn(...) in a new process, which ends with the calling one. The arguments are copied.
+--- The future gets the first result, or fails: with the `err` of `nil, err`, with `raised`, or with `exit`.
+---@param fn fun(...): any, any
+---@param ... any
+---@return phub.future.object
+function future.async(fn, ...)
+  if not callable.is(fn) then error(("bad argument #1 to 'async' (function expected, got %s)"):format(type(fn)), 2) end
+  return async.start("future.async", fn, ...)
+end
+
 --- Is it a future?
 ---@param value any
 ---@return boolean
@@ -67,9 +78,14 @@ local function check_ms(timeout, name, arg)
     type(timeout) == "number" and tostring(timeout) or type(timeout)), 3)
 end
 
+local function read_error(fut)
+  async.note_read(fut)
+  return fut.err
+end
+
 -- What a future that is done hands out: each time a table of its own where `make` can make one.
 local function outcome(fut)
-  if fut.state == "rejected" then return nil, fut.err end
+  if fut.state == "rejected" then return nil, read_error(fut) end
   if fut.make then return fut.make() end
   return fut.value
 end
@@ -316,7 +332,7 @@ function future.all(list, timeout)
     return left == 0 and 0
   end)
   if not failed then return timed_out() end
-  if failed > 0 then return nil, at_index(list[failed].err, failed) end
+  if failed > 0 then return nil, at_index(read_error(list[failed]), failed) end
   return values_of(list)
 end
 
@@ -337,7 +353,7 @@ function future.any(list, timeout)
   end)
   if not first then return timed_out() end
   local fut = list[first]
-  if fut.state == "rejected" then return nil, at_index(fut.err, first) end
+  if fut.state == "rejected" then return nil, at_index(read_error(fut), first) end
   return outcome(fut)
 end
 

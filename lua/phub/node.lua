@@ -152,6 +152,21 @@ end
 
 ask.set_defaults(function() return require "phub.inspect.answers".questions end)
 ask.handle("forget", function(_, name) return node.forget(name) end)
+ask.handle("async", function(_, requester) return require "phub.peer.async".new_guard(requester) end)
+
+--- As `future.async`, for a function of a module on that node. It may run what a child spec may run.
+--- The future also fails with `noconnection`, `module_not_found`, `function_not_found` or `not_supported`.
+---@param name string  of a node, which may be this one
+---@param module string
+---@param function_name string
+---@param ... any
+---@return phub.future.object
+function node.async(name, module, function_name, ...)
+  check_string(name, "async")
+  if type(module) ~= "string" then schema.argerror(2, "async", "string", module) end
+  if type(function_name) ~= "string" then schema.argerror(3, "async", "string", function_name) end
+  return require "phub.peer.async".start(name, module, function_name, ...)
+end
 
 -- ---- monitors ----------------------------------------------------------------------------------
 

@@ -138,6 +138,8 @@ describe("every function:", function()
       E("node_not_started", "a@b"), E("node_not_started", LONG) },
     ["node.forget"] = { R("#1 to 'forget' %(string expected, got no value"), R("string expected", 1),
       E("node_not_started", "a@b") },
+    ["node.async"] = { R("#1 to 'async' %(string expected, got no value"), R("#2 to 'async' %(string expected", "a@b"),
+      R("#3 to 'async' %(string expected", "a@b", "m", fn) },
     ["node.disconnect"] = { R("#1 to 'disconnect' %(string expected, got no value"), R("string expected", 1),
       E("node_not_started", "a@b") },
     ["node.monitor"] = { R("#1 to 'monitor' %(function expected, got nil", nil),
@@ -236,6 +238,7 @@ describe("every function:", function()
     ["gen_server.cancel_timer"] = { R("#1 to 'cancel_timer' %(string expected, got nil", nil),
       R("only the callbacks of a gen_server", "a") },
     ["gen_server.step"] = { R("#1 to 'step' %(function expected, got nil", nil), R("exactly_once = true", fn) },
+    ["gen_server.refusing"] = { R("#1 to 'refusing' %(a reason expected", nil) },
     ["gen_server.stopping"] = {}, -- takes any reason
 
     ["supervisor.start_link"] = { R("#1 to 'start_link' %(table expected, got nil", nil), R("table expected", "x"),
@@ -272,6 +275,7 @@ describe("every function:", function()
     new = {}, is = { G(false, nil), G(false, {}) },
     await = { E("invalid_argument", nil), E("invalid_argument", {}),
       E("timeout", nil, { code = "timeout", message = "m" }) },
+    async = { R("#1 to 'async' %(function expected, got nil", nil), R("function expected, got string", "f") },
     resume = { R("#1 to '.*' %(thread expected, got nil", nil) },
     all = { R("#1 to 'all' %(list of futures expected, got nil", nil), R("#1 to 'all'", "x"),
       E("invalid_argument", { 1 }), G({}, {}), R("#2 to 'all' %(milliseconds expected.*got string", {}, "x"),

@@ -65,7 +65,8 @@ for _, kind in ipairs {
         local _, err = c[i % 2 + 1]:run(function(fields, options)
           return phub.call("h", once.spec("a", kind.fields), { "forward", fields }, options)
         end, { code = forwarded, reason = "why", needs_spec = true, rolled_back = true }, { key = key(i) })
-        assert.same({ forwarded, "why", true }, { err.code, err.reason, err.forwarded, err.needs_spec, err.rolled_back })
+        assert.same({ forwarded, "why", true }, { err.code, err.reason, err.forwarded })
+        assert.is_nil(err.needs_spec or err.rolled_back)
       end
       assert.equal(#codes, runs(c))
     end)

@@ -1,7 +1,7 @@
 /* phub.node: the C side of phub/node.lua, which checks and completes the options. */
 #include <string.h>
 
-#include "hubs/hubs.h"
+#include "hubs/starter.h"
 #include "net/tcp/loop.h"
 #include "node/node.h"
 
@@ -363,6 +363,19 @@ static int node_end(lua_State *L) {
   return lph_wait(L, t, ended);
 }
 
+/* start_function(module, name): the function that a child spec with these names would call, or nil
+ * and an error. Raises the error of a module that fails to load. */
+static int start_function(lua_State *L) {
+  size_t module_len, name_len;
+  const char *module = luaL_checklstring(L, 1, &module_len);
+  const char *name = luaL_checklstring(L, 2, &name_len);
+  char why[LPH_TEXT];
+  if (lph_module_forbidden(module, strlen(module))) /* require stops at a zero byte */
+    return lph_error(L, PH_ENOMODULE, "the module %s is refused, as in a child spec", module);
+  int err = lph_start_push(L, module, module_len, name, name_len, why);
+  return err ? lph_error(L, err, "%s", why) : 1;
+}
+
 static const luaL_Reg functions[] = {{"node_start", node_start},
                                      {"node_started", node_started},
                                      {"node_join", node_join},
@@ -379,6 +392,7 @@ static const luaL_Reg functions[] = {{"node_start", node_start},
                                      {"node_leave", node_leave},
                                      {"node_left", node_left},
                                      {"node_end", node_end},
+                                     {"start_function", start_function},
                                      {NULL, NULL}};
 
 void lph_open_node(lph_ctx *ctx, lua_State *L) {
