@@ -25,6 +25,7 @@ local queue_direct = core.queue_direct
 ---@field reading? phub.luv.reading  the last one
 ---@field held table[]  data that has come since it was stopped
 ---@field ended? boolean  the end of the stream waits to be told
+---@field awaited? phub.future.object  of the last `await` for an event, which a close cancels
 ---@field is_paused? boolean  luv does not read the stream while a callback waits, but the program has not stopped it
 
 local WEAK_KEYS = { __mode = "k" }
@@ -290,12 +291,15 @@ local function caller(name, raw, is_method)
           changes(owner)
         end
       else
+        if state and getmetatable(args[i]) == Answer then state.awaited = args[i].done end
         queue = state and queue_of(state, owner) or new_queue(owner.line)
         once = once + (again and 0 or 1)
         if starts and handle then
           args[i] = reader(handle, queue, fn, raw)
+        elseif again and (made or handle) then
+          args[i] = listener(made or handle, owner, queue, fn)
         else
-          args[i] = again and listener(made or handle, owner, queue, fn) or noter(queue, fn, true)
+          args[i] = noter(queue, fn, not again)
         end
       end
     end
@@ -312,7 +316,7 @@ local function caller(name, raw, is_method)
     local has_no_effect = is_timer_again and handle and handle.raw:get_repeat() == 0
     if state and done and is_new_turn and not has_no_effect then state.turn = state.turn + 1 end
     if state and done and (stops or closes) then stop_reading(state) end
-    if state and done and closes then state.owner.handles[handle] = nil end
+    if state and done and closes then loop.forget(handle) end
     if state and state.owner and state.owner ~= owner then changes(state.owner) end
     stir()
     changes(owner)
@@ -488,6 +492,7 @@ function luv.await(fn, ...)
   local ok, err, code = fn(table.unpack(args, 1, args.n + 1))
   if not ok and err then return nil, err, code end
   local results = done:await(math.huge)
+  if not results then return nil, "ECANCELED" end
   if results[1] and not NO_ERROR[name] then return nil, results[1] end
   if results.n < 2 and not NO_ERROR[name] then return true end
   return table.unpack(results, NO_ERROR[name] and 1 or 2, results.n)

@@ -440,6 +440,27 @@ describe("phub.luv", function()
     assert.equal("normal", inside.ended(owner))
   end))
 
+  it("ends an await for an event when the handle is closed, or its process ends", inside(function()
+    for _, ending in ipairs { "close", "return" } do
+      local timer
+      local owner = process.spawn(function()
+        timer = uv.new_timer()
+        inside.soon(function() return timer:is_active() end)
+        if ending == "close" then timer:close() end
+      end)
+      inside.soon(function() return timer end)
+      assert.same({ nil, "ECANCELED" }, { uv.await(uv.timer_start, timer, 600000, 0) })
+      inside.ended(owner)
+    end
+  end))
+
+  it("calls back for a handle that luv itself has made", inside(function()
+    local timer, has_fired = require "luv".new_timer(), false
+    uv.timer_start(timer, 1, 0, function() has_fired = true end)
+    inside.soon(function() return has_fired end)
+    uv.close(timer)
+  end))
+
   it("reaps the program of a process that was killed, and then closes its handle", inside(function()
     for _, callback in ipairs { function() error "called for an ended process" end, false } do
       local handle, os_pid

@@ -84,11 +84,20 @@ function loop.closes()
   last_turn, is_newest = setmetatable({}, LastTurn), true
 end
 
+--- A handle has been closed, so its next event never comes.
+---@param handle table
+function loop.forget(handle)
+  local state = handle.state
+  state.owner.handles[handle] = nil
+  if state.awaited then state.awaited:resolve(false) end
+end
+
 --- Closes a handle whose process has ended.
 ---@param handle table
 function loop.close(handle)
   loop.closes()
   if not handle.raw:is_closing() then handle.raw:close() end
+  loop.forget(handle)
 end
 
 -- ---- What a process has begun ------------------------------------------------------------------

@@ -12,7 +12,7 @@ local process = phub.process
 local programs = {}
 
 local SCENES = { timers.steps, timers.steps, timers.ended_by_other, streams.transfer, streams.transfer,
-  streams.transfer, streams.refused }
+  streams.transfer, streams.echo, streams.cancelled, streams.refused }
 local PATIENCE_MS = 20000 * SLOWER
 
 -- Returns the functions that set up the parties, and their logs by name.
@@ -53,14 +53,14 @@ local function run_together(uv, parties, logs)
   uv.run()
 end
 
-local function run_apart(uv, parties, logs)
+local function run_apart(uv, parties, logs, mode)
   local ends = {}
   for number, set_up in ipairs(parties) do
     local is_set_up = phub.future.new()
     ends[number] = { process.spawn_monitor(function()
       set_up()
       is_set_up:resolve(true)
-      uv.run()
+      while uv.run(mode) do end
     end) }
     assert(is_set_up:await(PATIENCE_MS))
   end
@@ -84,8 +84,10 @@ function programs.with_phub(seed)
   local place = seed % 4
   if place == 0 then
     run_together(phub.luv, parties, logs)
+  elseif place == 1 then
+    phub.run(function() run_together(phub.luv, parties, logs) end)
   else
-    phub.run(function() (place == 1 and run_together or run_apart)(phub.luv, parties, logs) end)
+    phub.run(function() run_apart(phub.luv, parties, logs, place == 2 and "default" or "once") end)
   end
   return logs
 end

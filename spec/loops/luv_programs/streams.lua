@@ -184,6 +184,53 @@ function streams.transfer(random, scene)
   end)
 end
 
+--- A client writes, and reads the echo of a server that gives no callbacks to its writes.
+function streams.echo(random, scene)
+  local open_client, open_server = LINKS[random(2, #LINKS)](random)
+  local writes, sent = draw_writes(random)
+  local actions, waits = draw_actions(random, #sent), random(3) == 1
+
+  scene.party(function(uv, log, world)
+    open_server(uv, log, function(stream)
+      stream:read_start(function(err, data)
+        if data then return stream:write(data) end
+        if waits then world.wait() end
+        log("end", err, stream:is_active(), outcome(stream:shutdown()))
+      end)
+    end)
+  end)
+  scene.party(function(uv, log, world)
+    open_client(uv, log, function(stream)
+      write_all(uv, stream, world, writes, "shutdown")
+      read_all(uv, stream, world, sent, actions, true)
+    end)
+  end)
+end
+
+--- A stream that nobody reads is closed with requests pending, and is used afterwards.
+function streams.cancelled(random, scene)
+  local open_writer, open_reader = LINKS[random(2)](random)
+  local has_callbacks, shuts_down, delay = {}, random(2) == 1, random(0, 2)
+  for i = 1, random(3) do has_callbacks[i] = random(2) == 1 end
+
+  scene.party(function(uv, log)
+    open_reader(uv, log, function() end)
+    open_writer(uv, log, function(stream)
+      for i, has_callback in ipairs(has_callbacks) do
+        local data = ("x"):rep(1024):rep(i == 1 and 2048 or 1)
+        if has_callback then stream:write(data, function(err) log(i, err) end) else stream:write(data) end
+      end
+      if shuts_down then stream:shutdown(function(err) log("shut down", err) end) end
+      uv.new_timer():start(delay, 0, function()
+        stream:close(function() log "closed" end)
+        log("closing", stream:is_closing(), stream:is_active(), stream:is_writable())
+        log("late write", outcome(stream:write "late"))
+        log("second close", (pcall(stream.close, stream)))
+      end)
+    end)
+  end)
+end
+
 --- A connection is refused, with a write that waits for it.
 function streams.refused(random, scene)
   local has_callback = random(2) == 1
