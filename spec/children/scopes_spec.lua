@@ -10,6 +10,7 @@ local function setup(migration, options)
   local server = { events = {} }
   function server.start()
     if server.refuses then return nil, "not now" end
+    if server.hangs then process.sleep(1000000) end
     return phub.gen_server.start_link(server)
   end
   function server.init()
@@ -91,6 +92,17 @@ describe("a move that has failed", function()
     end)
     assert.is_true(is_restarted)
     assert.equal(0, sum)
+  end)
+
+  it("or that waits for a start which hangs, does not delay a restart", function()
+    local cluster <close> = new_cluster(2, "hot_swap", { handover = true })
+    cluster[1]:run(function() package.loaded.server.start_here() end)
+    cluster[2]:run(set, "hangs", true)
+    assert.is_true(cluster[1]:run(function()
+      phub.process.spawn(phub.drain, "h")
+      phub.process.sleep(100)
+      return phub.restart_child("h", "c", { timeout = 1000 })
+    end))
   end)
 
   it("becomes a cold one if the child has begun to save since", function()

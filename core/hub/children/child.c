@@ -808,6 +808,8 @@ static void drop_move(ph_child *c) {
 void ph__child_restart(ph_hub *h, ph_child *c, ph_restart_manner manner) {
   PH_ASSERT(c->proc && c->state != PH_CH_STOPPING);
   if (manner == PH_MANNER_OUTDATED) c->blank = true;
+  ph_move *m = ph__move_of(c);
+  if (m && ph__is_departing(m)) ph__move_says(m, PH_MOVE_ABORT, NULL);
   drop_move(c);
   ph__child_then(c, manner == PH_MANNER_SLEEP ? PH_THEN_SLEEP : PH_THEN_HERE);
   ph__child_ends(h, c);

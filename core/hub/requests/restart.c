@@ -5,13 +5,14 @@
  * until the next instance runs. */
 #include "hub/internal.h"
 
-/* A running child may have a failed move, which the restart ends.
+/* A running child may have a move that has failed or waits for a start. The restart ends that move.
  * A child that backs off may have a move without a peer, which holds the state for its next start.
  */
 static bool is_settled(const ph_child *c) {
   const ph_move *m = ph__move_of(c);
   if (ph__is_ending(c) || ph__is_over(c)) return false;
-  if (c->state == PH_CH_RUNNING) return !m || m->step == PH_AWAITS_RETRY;
+  if (c->state == PH_CH_RUNNING)
+    return !m || m->step == PH_AWAITS_RETRY || m->step == PH_AWAITS_READY;
   bool waits = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP;
   return waits && !(m && m->peer);
 }

@@ -108,7 +108,7 @@ static int ask_for_restart(pairs_history *y, ph_hub *h) {
   return ph_hub_restart_as(op, &why);
 }
 
-/* Only the steps of a move after its first one may delay the restart of a running child. */
+/* A move may delay a restart only while it holds the child. */
 static void check_refusal(pairs_history *y) {
   const pairs_instance *x = acting_instance(y);
   const ph_child *c = x ? ph_child_of(x->kid->proc) : NULL;
