@@ -132,16 +132,35 @@ end
 
 local BEHIND = 1000 -- messages in a mailbox from which on the program waits
 local PAUSE = 10 -- ms between looks at a child that is behind
+local LINE_BYTES = 1024 -- a longer line counts as several among those that wait in a hub
+
+-- By destination, the lines that its hub keeps because the child has no process. They share the hub's limit with the
+-- messages for all other children, and outlive the programs that have written them.
+local kept = {}
 
 -- Sends lines to a child, and waits while the child is behind. A program that is being stopped waits for no child:
 -- lines for which there is no room then are lost. So are those for a child that cannot be reached: that is logged once,
 -- until it can.
 local function to_child(to, state)
   local hub = require "phub.hub.functions".functions
+  local address = string.pack("s4", to.hub) .. to.child
   local dropping, lost = false, false
+  -- A child that has slept again meanwhile is woken, so this ends whenever the kept lines are gone.
+  local function await_child()
+    while (kept[address] or 0) >= BEHIND and not state.stopping do
+      local runs, err = core.child_await(to.hub, to.child, 10 * PAUSE)
+      if runs or err.code == "no_child" or err.code == "not_alive" then kept[address] = nil end
+      if kept[address] then process.sleep(PAUSE) end
+    end
+    dropping = dropping or (kept[address] or 0) >= BEHIND
+  end
   local function send(line)
+    if hub.get_pid(to.hub, to.child) then kept[address] = nil else await_child() end
     while not dropping do
       local _, err = hub.send(to.hub, to.child, { "os_process", state.options.id, line })
+      if not err and not hub.get_pid(to.hub, to.child) then
+        kept[address] = (kept[address] or 0) + 1 + #line // LINE_BYTES
+      end
       if not err or err.code ~= "busy" then
         if err and not lost then
           core.log("warn", ("%s: its output to child %s of hub %s is lost: %s"):format(state.options.id, to.child,
@@ -314,7 +333,7 @@ function server.handle_info(state, msg)
   elseif msg[1] == "EXIT" and msg[2] == state.runner then
     state.over = true
     return gen_server.stopping(reason("killed", "KILL"))
-  elseif msg[1] == "EXIT" then
+  elseif msg[1] == "EXIT" and msg[3] ~= "normal" then -- as in a process that does not trap exits
     return gen_server.stopping(msg[3])
   end
 end

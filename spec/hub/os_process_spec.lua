@@ -225,6 +225,49 @@ describe("phub.os_process", function()
     package.loaded["spec.slow"] = nil
   end))
 
+  it("lets a program wait for a child that is down, so that the hub keeps little of its output", inside(function()
+    local is_down, lines = false, 0
+    local sink = { init = function() return {} end }
+    function sink.start()
+      if is_down then return nil, "no database" end
+      return phub.gen_server.start_link(sink)
+    end
+    function sink.handle_info() lines = lines + 1 end
+    package.loaded["spec.sink"] = sink
+    assert(hub:start_child({ id = "to", start = { "spec.sink", "start", {} } }, { awaitable = true })):await()
+    is_down = true
+    process.kill(hub:get_pid "to", "kill")
+    inside.soon(function() return not hub:get_pid "to" end)
+    local send, sent = require "phub.hub.functions".functions.send, 0
+    local counter = stub(require "phub.hub.functions".functions, "send", function(...)
+      sent = sent + 1
+      return send(...)
+    end)
+    finally(function() counter:revert() end)
+    start { id = "a", cmd = { "sh", "-c", "seq 1 3000; sleep 100" }, output = { hub = "programs", child = "to" } }
+    inside.soon(function() return sent >= 1000 end)
+    process.sleep(100) -- time for more, if it does not wait
+    assert.equal(1000, sent)
+    is_down = false
+    inside.soon(function() return lines == 3000 end, 60000)
+    stop "a"
+    package.loaded["spec.sink"] = nil
+  end))
+
+  it("lets a program outlive a linked process that exits normally, and no other", inside(function()
+    start { id = "a", cmd = { "sleep", "100" } }
+    local pid = hub:get_pid "a"
+    inside.ended(process.spawn(process.link, pid))
+    assert(phub.os_process.signal(hub, "a", "CONT"))
+    assert.equal(pid, hub:get_pid "a")
+    process.spawn(function()
+      process.link(pid)
+      process.exit "failed"
+    end)
+    assert.equal("failed", inside.ended(pid))
+    stop "a"
+  end))
+
   it("counts a program as started if its output comes before the keeper says so", function()
     local p = os_process.lua [[
       local phub, core = require "phub", require "phub.core"
