@@ -104,6 +104,16 @@ describe("a simulated cluster", function()
     end))
   end)
 
+  it("ignores the results of its setup", function()
+    for _, setup in ipairs {
+      function() return phub.start_link { hub_id = "fleet" } end,
+      { "phub", "start_link", { { hub_id = "fleet" } } },
+    } do
+      local own <close> = testing.cluster { nodes = 1, setup = setup }
+      assert.is_true(own[1]:run(phub.is_alive, "fleet"))
+    end
+  end)
+
   it("grows", function()
     start { nodes = 1, setup = SETUP }
     local node = cluster:add()

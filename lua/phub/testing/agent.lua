@@ -54,13 +54,14 @@ return function(log, halt)
   function agent.take_difference() return table.remove(differences, 1) end
 
   --- Runs a function as a process; `take` has its results once that has ended.
-  function agent.run(packed, asserts)
+  function agent.run(packed, asserts, drops_results)
     local run = {}
     last_run = run
     phub.process.spawn(function()
       run.results = table.pack(xpcall(function()
-        return values.pack("result", (function(fn, ...) return fn(...) end)(
+        local results = table.pack((function(fn, ...) return fn(...) end)(
           values.unpack(packed, asserts and spec_globals() or _G)))
+        return values.pack("result", table.unpack(results, 1, drops_results and 0 or results.n))
       end, failed))
       halt()
     end)

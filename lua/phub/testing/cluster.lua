@@ -72,6 +72,12 @@ local function await(node, what)
   end
 end
 
+local function run(node, drops_results, fn, ...)
+  local has_luassert = package.loaded.luassert ~= nil
+  node.cluster.world:call(node.number, "run", values.pack("argument", fn, ...), has_luassert, drops_results)
+  return await(node, "run")
+end
+
 --- Runs fn(...) on the node, as a process, and returns its results or raises its error. What the function sees is
 --- copied; modules are the node's own.
 ---@param fn function
@@ -80,8 +86,7 @@ function Node:run(fn, ...)
     error(("bad argument #1 to 'run' (function expected, got %s)"):format(type(fn)), 2)
   end
   check_up(self, "run")
-  self.cluster.world:call(self.number, "run", values.pack("argument", fn, ...), package.loaded.luassert ~= nil)
-  return await(self, "run")
+  return run(self, false, fn, ...)
 end
 
 --- Passes an HTTP request to the node's routes and actors as its gateway would, and returns the response.
@@ -209,9 +214,9 @@ function Cluster:launch(node)
   if problem then errors.fail("%s cannot start: %s", node.name, problem) end
   local setup = self.options.setup
   if type(setup) == "function" then
-    node:run(setup)
+    run(node, true, setup)
   elseif setup then
-    node:run(function(module, name, arguments)
+    run(node, true, function(module, name, arguments)
       return require(module)[name](table.unpack(arguments))
     end, setup[1], setup[2], setup[3] or {})
   end
