@@ -125,6 +125,13 @@ describe("an exactly_once caller that fails after a refusal", function()
     end
   end
 
+  it("is rolled back if the refusing callback has changed nothing", function()
+    local c <close> = once.placed(caller_code, { a = 2, b = 1 })
+    local _, err = c:call("b", "relay", "deny")
+    assert.is_true(err.rolled_back)
+    assert.matches("refused with no_funds", err.reason[2])
+  end)
+
   it("is suspended otherwise, and its retries do not repeat the call", function()
     local c <close> = once.placed(caller_code, { a = 2, b = 1 })
     assert.is_true(select(2, c:call("b", "relay", "refuse", "no_funds")).suspended)

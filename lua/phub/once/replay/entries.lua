@@ -121,8 +121,9 @@ function entries.is_effect(entry)
     return not (only_reads or is_rolled_back(entry))
   end
   local outcome = entry.outcome
-  if not outcome or outcome.had_effect then return true end
-  return not (outcome.unchanged or outcome.error ~= nil and REFUSALS[outcome.error.code])
+  if not outcome then return true end
+  if outcome.unchanged then return false end
+  return outcome.had_effect or not (outcome.error ~= nil and REFUSALS[outcome.error.code])
 end
 
 --- The same for a cancel, which may cut a GET anyway, and which stops what has not begun.
