@@ -162,6 +162,8 @@ int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n
 /* Is it on its way from here? A refused state on a leaving node does not count, because it must not
  * delay the strategy's next batch. */
 bool ph_hub_moves(ph_hub *h, const char *id, size_t len);
+/* True if no move hands over a state. A strategy of the host's decides that for each move. */
+bool ph_hub_drops_states(const ph_hub *h);
 /* Such a child ends here now, and begins nowhere before ph_hub_move is called for it. Its messages
  * wait. handover: so does its state. *pid: its process; 0: it stays, as with ph_hub_move.
  * A replica moves on without that call. */

@@ -153,6 +153,76 @@ describe("a server's module is checked", function()
     assert.not_matches("warn:", table.concat(lines))
   end)
 
+  warns("for the order of OTP once it makes a callback fail", "the state is the first parameter: handle_cast", [[
+    local function handle_cast(amount, state) --!
+      state.n = state.n + amount.value
+    end
+    gen_server.cast(server { handle_cast = handle_cast }, { value = 1 })]])
+  warns("for a colon before the state and the message", "define handle_call.* with a dot", [[
+    local M = {}
+    function M:handle_call(state, amount) end --!
+    server(M)]])
+  warns("for swapped letters", "never calls prepare_handover_sttae", [[
+    server { prepare_handover_sttae = function() end } --!]])
+  warns("for a reason that replaces its state", "handle_call has replaced a table by a string.*gen_server.refusing", [[
+    local pid = server { handle_call = function(state, ask) return ask == "state" and state or nil, "no" end } --!
+    assert(gen_server.call(pid, "pay") == nil and gen_server.call(pid, "state") == "no")]])
+  warns("for an error that replaces its state", "handle_call has replaced a table by an error.*gen_server.refusing", [[
+    gen_server.call(server { handle_call = function() return gen_server.call("nobody", 1) end }, 1) --!]])
+  warns("for a refusal without a caller, which keeps the state", "handle_cast has returned gen_server.refusing", [[
+    local function handle_cast() return gen_server.refusing "no" end --!
+    local pid = server { handle_cast = handle_cast, handle_call = function(state) return state.n end }
+    gen_server.cast(pid, 1)
+    assert(gen_server.call(pid, 1) == 0)]])
+  is_quiet("and may refuse its start", [[
+    assert(select(2, server { init = function() return gen_server.refusing "full" end }).reason == "full")]])
+
+  local ROOM = [[
+    local room = { init = function() return {} end }
+    function room.start() return require "phub".gen_server.start_link(room) end
+    function room.prepare_handover_state(state) return state end --!
+    return room]]
+  warns("for handover callbacks that its hub never calls", "never calls prepare_handover_state.*handover = true",
+    'start(id, "child", "start")', ROOM)
+  it("but may have them with the option, or in a durable child", function()
+    assert.same({}, (select(2, run(PROGRAM:format [[
+      local strategy = phub.strategy.migration.cold_swap { handover = true }
+      assert(phub.start_link { hub_id = id, migration_strategy = strategy })
+      assert(phub.start_child(id, { id = id, start = { "child", "start" } }, { awaitable = true }):await():format())
+      local spec = { id = id, start = { "child", "start" }, durable = true }
+      assert(hub:start_child(spec, { awaitable = true }):await():format())]], ROOM))))
+  end)
+
+  for name, code in pairs {
+    ["a word as its state"] = [[
+      local function handle_call(position, message) return message.user.name .. position:upper() end
+      gen_server.call(server { init = function() return "closed" end, handle_call = handle_call }, {})]],
+    ["a list as its state"] = [[
+      local function handle_call(state, message) return message.user.name .. state[2] end
+      gen_server.call(server { init = function() return { "ok", 20 } end, handle_call = handle_call }, {})]],
+    ["a message that is named state"] = [[
+      local function handle_call(lamp, state) lamp.n = state.level + 1 end
+      gen_server.call(server { handle_call = handle_call }, {})]],
+  } do
+    it("but not blamed for " .. name .. " when a message lacks a field", function()
+      local log = table.concat(select(2, run(PROGRAM:format(code))))
+      assert.matches("crashed", log)
+      assert.not_matches("warn:", log)
+    end)
+  end
+
+  is_quiet("and may name a message or a handover `state`", [[
+    local M = { handle_cast = function(lamp, state) end, alter_handover_state = function(fresh, state) end }
+    function M:handle_call(state, from) end
+    function M:handle_info(state) end
+    server(M)]])
+  is_quiet("and may have helpers that resemble callbacks", [[
+    local M = { terminals = function() end, filter_handover_state = function() end }
+    function M.after_handover_state() end
+    function M.handle_cast() M.after_handover_state() end
+    server(M)]])
+  is_quiet("and its hub may have hooks that resemble phub's",
+    'hub:register_hook_handlers("trade_completed", { { id = id, fn = print } })')
   is_quiet("and may have helpers, self as its state, and words as states", [[
     local M = { handle_case = function() end, terminal = function() end, init = function() return "ok" end }
     function M:handle_call(message) return { "ok", self }, "busy" end

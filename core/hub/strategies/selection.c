@@ -275,6 +275,10 @@ int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n
   return works(r) && is_undecided(h, r) ? PH_EAGAIN : 0;
 }
 
+bool ph_hub_drops_states(const ph_hub *h) {
+  return !ph__migration(h)->depart && !ph__keeps_state(h);
+}
+
 int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pid,
                 bool *is_replica) {
   ph_row *r = ph_hub_find(h, id, len);

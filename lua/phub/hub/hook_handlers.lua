@@ -109,7 +109,9 @@ local warned = {}
 ---@return string?
 local function meant_by(key)
   local stem = key:gsub("_hook$", "")
-  return renamed[stem] or names[stem] or names[spelling.closest(key, names)]
+  if renamed[stem] or names[stem] then return renamed[stem] or names[stem] end
+  local closest = spelling.closest(key, names)
+  return closest and spelling.is_slip(key, closest) and names[closest] or nil
 end
 
 -- Programs have hooks of their own, so only a key that resembles one of phub's is worth a warning.

@@ -96,6 +96,15 @@ end
 ---@return string
 function sources.line(source, line) return lines_of(source)[line] or "" end
 
+--- The text of the file that defines a function, or "" if it cannot be read. Keeps nothing.
+---@param fn function
+---@return string
+function sources.text_of(fn)
+  local chunk = debug.getinfo(fn, "S").source
+  local source = files[chunk] or chunk:sub(1, 1) == "@" and read(chunk:sub(2))
+  return source and source.text or ""
+end
+
 --- The current line of a frame, or "" if its file cannot be read. Keeps nothing.
 ---@param frame debuginfo  with the fields of "Sl"
 ---@return string

@@ -12,6 +12,7 @@ local failure = require "phub.once.failure"
 local holds = require "phub.once.holds"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
+local refusal = require "phub.internal.refusal"
 local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
 local runs = require "phub.once.base.run"
@@ -54,6 +55,13 @@ local function take_stop(run, stopping)
   run.ends = not core.once_restarts(run.reason)
 end
 
+local function take_state(self, name, state)
+  if refusal.is(state) then return server_advice.misplaces_refusal(self.module, name) end
+  local is_scalar = type(state) == "string" or type(state) == "boolean"
+  if is_scalar and type(self.state) == "table" then server_advice.replaces_state(self.module, name, state) end
+  self.state = core.check_new_state(state)
+end
+
 local function take_results(self, run, reply, state)
   if values.is_stopping(reply) then
     take_stop(run, reply)
@@ -61,7 +69,7 @@ local function take_results(self, run, reply, state)
   elseif state ~= nil and values.is_stopping(state) then
     take_stop(run, state)
   elseif state ~= nil then
-    self.state = core.check_new_state(self.state, state)
+    take_state(self, run.message.callback, state)
   end
   if reply ~= core.noreply then
     local outcome, err = values.reply(reply)

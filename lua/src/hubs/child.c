@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "hub/state.h"
+#include "hub/strategy.h"
 #include "hubs/once.h"
 #include "hubs/starter.h"
 #include "process/gate.h"
+#include "process/lsched.h"
 #include "process/once.h"
 #include "values/advice.h"
 
@@ -22,6 +24,7 @@ typedef struct starting {
   lph_gate gate;
   ph_pid begun; /* its child, when it was abandoned after the child's init; 0: none */
   bool unwanted;
+  bool is_durable;
   int lacks; /* PH_ENOMODULE, PH_ENOFUNCTION: the start function is not here; 0: it is */
   /* Good until `prepare` has run. */
   const ph_spec *spec;
@@ -77,6 +80,7 @@ static int prepare(lua_State *L) {
   starting *st = lua_touserdata(L, 1);
   const ph_spec *s = st->spec;
   lua_settop(L, 0);
+  st->is_durable = s->durable;
   if (s->exactly_once && !lph_once_is_possible(st->ctx, st->hub->h))
     return lph_error(L, PH_EINCOMPATIBLE, "%s", lph_once_impossible);
   if (s->exactly_once) lph_once_begin(st->ctx);
@@ -130,6 +134,18 @@ static void explain_failure(const starting *st, lua_State *L, int status, int n)
   lph_advise(L, "start_failed", 2);
 }
 
+/* Warns of handover callbacks that this hub will never call. A durable child saves with them. */
+static void check_handover(const starting *st, lua_State *L, ph_pid pid) {
+  const ph_hub *h = st->hub && !lph_closing(st->ctx) ? st->hub->h : NULL;
+  if (!h || st->is_durable || !ph_hub_drops_states(h)) return;
+  const ph_proc *p = ph_proc_find(lph_sys(st->ctx), pid);
+  lph_module *module = p && p->bh == &lph_server_bh ? ((lph_proc *)p->data)->module : NULL;
+  if (!module || module->moves_without_state || !lua_checkstack(L, 3)) return;
+  module->moves_without_state = true;
+  lph_slot_push(st->ctx, L, module->slot);
+  lph_advise(L, "server_moves_without_state", 1);
+}
+
 static void started(lph_ctx *ctx, void *arg, lua_State *L, int status, int n) {
   starting *st = arg;
   ph_bytes *reason;
@@ -142,6 +158,7 @@ static void started(lph_ctx *ctx, void *arg, lua_State *L, int status, int n) {
   }
   ph_pid pid = lph_start_result(ctx, L, status, n, NULL, &reason);
   explain_failure(st, L, status, n);
+  if (pid) check_handover(st, L, pid);
   if (status == LPH_ABANDONED && st->begun) { /* the hub stops it like any other child */
     pid = st->begun;
     ph_bytes_unref(lph_env(ctx), reason);

@@ -555,10 +555,10 @@ static int step(lua_State *L) {
   return lph_intercept(L, "step", NULL);
 }
 
-/* check_new_state(old, new) -> new */
+/* check_new_state(state) -> state */
 static int check_new_state(lua_State *L) {
-  lua_settop(L, 2);
-  if (lph_accepts_state(L, own_server(L), 1, 2)) return 1;
+  lua_settop(L, 1);
+  if (lph_accepts_state(lph_get(L), L, 1)) return 1;
   return lua_error(L);
 }
 

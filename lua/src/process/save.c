@@ -11,8 +11,8 @@
 #include "values/values.h"
 #include "values/versioned.h"
 
-/* The addresses are keys in the registry, of the sets of modules that have got each warning. */
-static const char sharing_warned = 0, scalar_warned = 0;
+/* Its address is the registry's key for the set of modules that have got that warning. */
+static const char sharing_warned = 0;
 
 void lph_push_module_name(lua_State *L, int idx) {
   lua_getfield(L, LUA_REGISTRYINDEX, LUA_LOADED_TABLE);
@@ -26,17 +26,16 @@ void lph_push_module_name(lua_State *L, int idx) {
 
 /* True the first time on this node for the server's code, which is known by the place of its init
  * function: a module's table may be made anew for each server. */
-static bool is_first_warning(lua_State *L, const lph_proc *lp, const char *warning,
-                             char place[LPH_PLACE]) {
+static bool is_first_warning(lua_State *L, const lph_proc *lp) {
+  char place[LPH_PLACE] = "?";
   int top = lua_gettop(L);
-  memcpy(place, "?", sizeof "?");
   luaL_checkstack(L, 6, NULL);
   lph_slot_push(lph_proc_ctx(lp), L, lp->module->slot);
   if (lua_getfield(L, -1, "init") == LUA_TFUNCTION) lph_place(L, -1, place);
-  if (lua_rawgetp(L, LUA_REGISTRYINDEX, warning) != LUA_TTABLE) {
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &sharing_warned) != LUA_TTABLE) {
     lua_newtable(L);
     lua_pushvalue(L, -1);
-    lua_rawsetp(L, LUA_REGISTRYINDEX, warning);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &sharing_warned);
   }
   int warned = lua_gettop(L);
   bool is_first = lua_getfield(L, warned, place) == LUA_TNIL;
@@ -46,31 +45,13 @@ static bool is_first_warning(lua_State *L, const lph_proc *lp, const char *warni
   return is_first;
 }
 
-static void warn_of_scalar(lua_State *L, const lph_proc *lp, const char *type) {
-  lph_ctx *ctx = lph_proc_ctx(lp);
-  char place[LPH_PLACE], name[PH_PROC_TEXT];
-  int top = lua_gettop(L);
-  if (!is_first_warning(L, lp, &scalar_warned, place)) return;
-  lph_slot_push(ctx, L, lp->module->slot);
-  lph_push_module_name(L, top + 1);
-  ph_logf(ctx->env, PH_LOG_WARN,
-          "%s: a callback of the module%s (its init is at %s) has replaced a table by a %s as the "
-          "durable state. The second result of handle_call and the first one of other callbacks "
-          "are the new state, also in `return nil, err`",
-          ph_proc_show(ctx->sys, lp->p->pid, name), lua_tostring(L, -1), place, type);
-  lua_settop(L, top);
-}
-
-bool lph_accepts_state(lua_State *L, const lph_proc *lp, int old, int new) {
-  int type = lua_type(L, new);
+bool lph_accepts_state(lph_ctx *ctx, lua_State *L, int idx) {
   luaL_checkstack(L, 8, NULL);
-  if ((type == LUA_TSTRING || type == LUA_TBOOLEAN) && lua_istable(L, old))
-    warn_of_scalar(L, lp, lua_typename(L, type));
-  if (type != LUA_TTABLE || lph_table_kind(lph_proc_ctx(lp), L, new) != LPH_KIND_ERROR) return true;
+  if (!lua_istable(L, idx) || lph_table_kind(ctx, L, idx) != LPH_KIND_ERROR) return true;
   lua_pushfstring(L,
                   "the callback has returned an error as its new state, as `return phub.call(...)` "
-                  "does if the call fails: %s",
-                  luaL_tolstring(L, new, NULL));
+                  "does if the call fails. To pass it on, return gen_server.refusing(err): %s",
+                  luaL_tolstring(L, idx, NULL));
   return false;
 }
 
@@ -84,7 +65,7 @@ static void begin_state(ph_buf *b, const lph_proc *lp) {
 static int pack_state(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   ph_buf *b = &ctx->packed;
-  char shared[LPH_PATH], place[LPH_PLACE], name[PH_PROC_TEXT];
+  char shared[LPH_PATH], name[PH_PROC_TEXT];
   memcpy(shared, "state", sizeof "state");
   begin_state(b, lp);
   if (lp->module->shares_tables) return lph_pack(ctx, L, idx, b, path, path_len);
@@ -95,7 +76,7 @@ static int pack_state(lua_State *L, lph_proc *lp, int idx, char *path, size_t pa
   err = lph_pack(ctx, L, idx, b, path, path_len);
   if (err || !may_share) return err;
   lp->module->shares_tables = true;
-  if (is_first_warning(L, lp, &sharing_warned, place))
+  if (is_first_warning(L, lp))
     ph_logf(ctx->env, PH_LOG_WARN,
             "%s: %s. After a restart or a move each place has a copy of its own",
             ph_proc_show(ctx->sys, lp->p->pid, name), shared);

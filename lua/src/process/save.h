@@ -10,9 +10,9 @@ int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) P
 /* Its two halves. The first packs the state into ctx->packed. */
 int lph_save_pack(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) PH_MUST_CHECK;
 int lph_save_packed(lua_State *L, lph_proc *lp, const void *state, size_t n) PH_MUST_CHECK;
-/* Checks the value that a callback has returned as the state, and the state before, at absolute
- * indexes. It warns of a likely slip. False: the callback fails, with the text on the top. */
-bool lph_accepts_state(lua_State *L, const lph_proc *lp, int old, int new);
+/* Checks the value that a callback has returned as the state, at an absolute index. False: the
+ * callback fails, with the text on the top. */
+bool lph_accepts_state(lph_ctx *ctx, lua_State *L, int idx);
 /* Pushes the name under which the table at idx was loaded, with a blank before it; else "". Other
  * values may stay on the stack below it. */
 void lph_push_module_name(lua_State *L, int idx);

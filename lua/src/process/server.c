@@ -159,15 +159,18 @@ static void take_stopping(lua_State *L, lph_task *t, int idx, bool may_reply) {
   lua_pop(L, 1);
 }
 
-static void take_state(lua_State *L, lph_task *t, int idx) {
-  if (lua_isnil(L, idx) || lua_rawequal(L, idx, AT_STATE)) return;
-  if (is_stopping(t->ctx, L, idx)) {
-    take_stopping(L, t, idx, false);
-    return;
-  }
+static void set_state(lua_State *L, const lph_task *t, int idx) {
   lua_copy(L, idx, AT_STATE);
   lua_pushvalue(L, idx);
   lph_slot_set(t->ctx, L, t->proc->state);
+}
+
+static void take_state(lua_State *L, lph_task *t, int idx) {
+  if (lua_isnil(L, idx) || lua_rawequal(L, idx, AT_STATE)) return;
+  if (is_stopping(t->ctx, L, idx))
+    take_stopping(L, t, idx, false);
+  else
+    set_state(L, t, idx);
 }
 
 /* What is to outlive this instance is at idx. Nobody may hear of a state that is not kept. */
@@ -191,7 +194,7 @@ static int new_state_at(lua_State *L, const lph_task *t) {
 /* True if a durable server's callback has failed by its new state. The error is then on the top. */
 static bool refuses_results(lua_State *L, const lph_task *t) {
   int at = t->proc->p->saves ? new_state_at(L, t) : 0;
-  return at && !lph_accepts_state(L, t->proc, AT_STATE, at);
+  return at && !lph_accepts_state(t->ctx, L, at);
 }
 
 /* The string at idx if it is a tag that OTP's callbacks return, and this one may have meant so. */
@@ -217,9 +220,8 @@ static bool is_tuple(lua_State *L, const lph_task *t, int idx) {
 static void check_for_tag(lua_State *L, const lph_task *t, int type) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
   const char *tag = NULL;
-  if (type == LUA_TSTRING) { /* save.c warns of a durable state that becomes a string */
-    bool is_warned = t->proc->p->saves && t->request->cls != PH_C_CALL;
-    if (!lua_isnil(L, second) && !is_warned) tag = otp_tag(L, t, first);
+  if (type == LUA_TSTRING) {
+    if (!lua_isnil(L, second)) tag = otp_tag(L, t, first);
   } else if (is_tuple(L, t, first)) {
     lua_rawgeti(L, first, 1);
     tag = otp_tag(L, t, -1); /* anchored by the table */
@@ -232,19 +234,40 @@ static void check_for_tag(lua_State *L, const lph_task *t, int type) {
   lph_advise(L, "server_returns_tag", 3);
 }
 
+static void advise_of_state(lua_State *L, const lph_task *t, const char *rule, int idx) {
+  lua_pushvalue(L, AT_MODULE);
+  lua_pushstring(L, callback_of(t->proc, t->request));
+  lua_pushvalue(L, idx);
+  lph_advise(L, rule, 3);
+}
+
+/* Like take_state, for a value of that type. It warns of a state that is hardly meant. */
+static void take_own_state(lua_State *L, lph_task *t, int idx, int type) {
+  if (type == LUA_TNIL || lua_rawequal(L, idx, AT_STATE)) return;
+  int kind = type == LUA_TTABLE ? lph_table_kind(t->ctx, L, idx) : LPH_KIND_PLAIN;
+  bool is_doubtful = type == LUA_TSTRING || type == LUA_TBOOLEAN || kind == LPH_KIND_ERROR;
+  if (is_doubtful && lua_istable(L, AT_STATE)) advise_of_state(L, t, "server_replaces_state", idx);
+  if (kind >= 0)
+    set_state(L, t, idx);
+  else if (lph_is_refusal(L, idx))
+    advise_of_state(L, t, "server_misplaces_refusal", idx);
+  else
+    take_state(L, t, idx);
+}
+
 /* Those of handle_call, handle_cast and handle_info. */
 static void take_own_results(lua_State *L, lph_task *t) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
   int type = lua_type(L, first);
   if (type == LUA_TSTRING || type == LUA_TTABLE) check_for_tag(L, t, type);
   if (t->request->cls != PH_C_CALL) {
-    if (type != LUA_TNIL) take_state(L, t, first);
+    if (type != LUA_TNIL) take_own_state(L, t, first, type);
   } else if (type == LUA_TTABLE && is_stopping(t->ctx, L, first)) {
     take_stopping(L, t, first, true);
   } else {
     bool is_noreply = type == LUA_TLIGHTUSERDATA && lua_touserdata(L, first) == &lph_noreply_key;
     if (!is_noreply) send_reply(L, t, first);
-    take_state(L, t, second);
+    take_own_state(L, t, second, lua_type(L, second));
   }
 }
 
@@ -376,12 +399,13 @@ static void handover_raised(lua_State *L, lph_task *t, int status) {
 }
 
 /* An earlier callback may have replaced the state by accident. The error is on the top. */
-static void check_failed_state(lua_State *L) {
-  if (!lua_checkstack(L, 3)) return;
+static void check_failed_state(lua_State *L, const lph_task *t) {
+  if (!lua_checkstack(L, 4)) return;
   lua_pushvalue(L, AT_MODULE);
+  lua_pushstring(L, callback_of(t->proc, t->request));
   lua_pushvalue(L, AT_STATE);
-  lua_pushvalue(L, -3);
-  lph_advise(L, "server_fails", 3);
+  lua_pushvalue(L, -4);
+  lph_advise(L, "server_fails", 4);
 }
 
 /* true: the next message; false: the turn is over (then *out is what the body returns) */
@@ -399,7 +423,7 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   } else if (failed(status) && ph_msg_hands_over(t->request)) {
     handover_raised(L, t, status);
   } else if (failed(status)) {
-    check_failed_state(L);
+    check_failed_state(L, t);
     t->stop = reason_of_failure(L, t, status);
   } else if (refuses_results(L, t)) {
     changes = false;
@@ -628,6 +652,9 @@ static int initialised(lua_State *L, int status, lua_KContext k) {
     if (!lp->exit_reason && !lp->p->killed) t->stop = reason_of_failure(L, t, status);
   } else if (is_stopping(t->ctx, L, first)) {
     take_stopping(L, t, first, false);
+  } else if (lph_is_refusal(L, first)) {
+    lua_rawgeti(L, first, 1);
+    stop_with(L, t, lua_gettop(L), "init");
   } else if (lua_isnil(L, first)) {
     if (lua_isnil(L, second)) {
       log_no_state(L, t);
