@@ -20,6 +20,7 @@
 #include "io/zones.h"
 #include "modules/modules.h"
 #include "node/node.h"
+#include "process/exit_group.h"
 #include "storage/client.h"
 #include "storage/storage.h"
 #include "testing/testing.h"
@@ -76,6 +77,7 @@ void lph_context_end(lph_ctx *ctx) {
   ctx->closing = true;
   if (!ctx->rt) return;
   remember(ctx, false);
+  lph_exit_group_remove(ctx);
   if (ctx->fork_gen != lph_fork_generation) return; /* the parent's */
   ph_log_back(ctx);
   lph_offload_stop(ctx->threads);
@@ -117,6 +119,7 @@ static int context_gc(lua_State *L) {
   lph_ctx *ctx = lua_touserdata(L, 1);
   bool has_returned = !ctx->closing && !ctx->driving && !ctx->exits && !ctx->simulated;
   if (has_returned && lph_is_own(ctx)) lph_warn_unfinished(ctx, &ctx->main_proc);
+  lph_exit_group_wait(ctx);
   lph_context_end(ctx);
   return 0;
 }

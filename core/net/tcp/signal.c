@@ -8,7 +8,7 @@
 
 static const int numbers[PH__SIGNALS] = {SIGTERM, SIGINT, SIGHUP};
 
-enum { IGNORED_MS = 2000 };
+enum { IGNORED_MS = 2000, RETRY_MS = 100 };
 
 static struct {
   pthread_mutex_t mutex;
@@ -102,23 +102,40 @@ static void raise_default(uv_timer_t *t) {
   kill(getpid(), l->signum);
 }
 
+/* Is the signal on its way to the default action, but another loop of phub still needs it? The
+ * mutex is held. */
+static bool is_in_use(const ph_loop *l, const struct sigaction *action) {
+  if (action->sa_handler == l->fallback->exit_soon) return true;
+  for (int i = 0; i < PH__SIGNALS; i++) {
+    if (numbers[i] != l->signum) continue;
+    return is_libuvs(action) && taken.of[i].loops > 0 && taken.of[i].before.sa_handler == SIG_DFL;
+  }
+  return false;
+}
+
+static void install_exit_soon(ph_loop *l) {
+  struct sigaction action = {.sa_handler = l->fallback->exit_soon, .sa_flags = (int)SA_RESETHAND};
+  l->fallback->prepare(l->on_signal_ctx);
+  sigaction(l->signum, &action, NULL);
+  uv_timer_start(&l->signal_timer, raise_default, IGNORED_MS, 0);
+}
+
 static void pass_on(uv_timer_t *t) {
   ph_loop *l = t->data;
   struct sigaction action;
   if (!l->fallback->is_ignored(l->on_signal_ctx)) return;
   stop(l);
+  lock();
   sigaction(l->signum, NULL, &action);
-  if (is_libuvs(&action)) return; /* another libuv loop watches the signal, and has had it */
+  bool waits = is_in_use(l, &action);
+  if (waits) uv_timer_start(t, pass_on, RETRY_MS, 0);
+  if (action.sa_handler == SIG_DFL) install_exit_soon(l);
+  unlock();
+  if (waits || is_libuvs(&action))
+    return; /* another libuv loop watches the signal, and has had it */
   ph_logf(l->env, PH_LOG_WARN,
           "signal %d goes to the program, which has given phub no turn for %d ms (see phub.turn)",
           l->signum, IGNORED_MS);
-  if (action.sa_handler == SIG_DFL) {
-    l->fallback->prepare(l->on_signal_ctx);
-    action =
-        (struct sigaction){.sa_handler = l->fallback->exit_soon, .sa_flags = (int)SA_RESETHAND};
-    sigaction(l->signum, &action, NULL);
-    uv_timer_start(t, raise_default, IGNORED_MS, 0);
-  }
   pthread_kill(l->signal_thread, l->signum);
 }
 

@@ -29,6 +29,7 @@ static int core_outer_turn(lua_State *L) {
   if (ctx->driving || ctx->cur != &ctx->main_task)
     return luaL_error(L, "phub.turn: phub's loop runs already, and a process cannot turn it");
   ctx->ran = true;
+  ctx->exit_member.is_turned = true;
   ctx->driving = L;
   ph_rt_turn(ctx->rt);
   do {

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "process/exit_group.h"
 #include "process/lsched.h"
 #include "values/advice.h"
 
@@ -78,14 +79,15 @@ void lph_os_exit(lph_ctx *ctx, lua_State *L, int code) {
   lua_rawgetp(L, LUA_REGISTRYINDEX, &os_exit_key);
   lua_pushinteger(L, code);
   lua_pushboolean(L, 1);
+  lph_exit_group_note_exit(ctx);
   lua_call(L, 2, 0);
 }
 
 /* on any thread: Lua may be away for long */
 static void on_signal(void *p, int signum) {
   lph_ctx *ctx = p;
-  int none = 0;
-  if (!atomic_compare_exchange_strong(&ctx->signal, &none, signum)) _exit(128 + signum);
+  if (atomic_exchange(&ctx->has_caught, true)) _exit(128 + signum);
+  ctx->signal = signum;
 }
 
 /* A program with a loop of its own may never turn phub's. As the stand-alone interpreter does for
@@ -117,10 +119,13 @@ static void exit_soon(int signum) {
 
 int lph_signals(lph_ctx *ctx) {
   static const ph_signal_fallback fallback = {is_signal_ignored, prepare_exit, exit_soon};
-  if (ctx->signals_on || ctx->signals_off) return 0;
+  if (ctx->signals_off) return 0;
+  lph_exit_group_join(ctx);
+  if (ctx->signals_on) return 0;
   ph_loop_signal_fallback(ph_rt_loop(ctx->rt), &fallback);
   int rc = ph_rt_signals(ctx->rt, on_signal, ctx);
   ctx->signals_on = rc == 0;
+  if (rc < 0) lph_exit_group_quit(ctx);
   return rc;
 }
 
@@ -129,6 +134,7 @@ void lph_signals_rest(lph_ctx *ctx) {
   if (!ctx->signals_on || ph_rt_started(ctx->rt)) return;
   int rc = ph_rt_signals(ctx->rt, NULL, NULL);
   ctx->signals_on = rc < 0;
+  if (rc == 0) lph_exit_group_quit(ctx);
 }
 
 static void shut_down_run(lph_ctx *ctx) {
@@ -183,9 +189,11 @@ void lph_drive_turn(lph_ctx *ctx) {
   }
   if (ctx->signal) {
     ctx->signal_seen = true;
+    lph_exit_group_note_turn(ctx);
     leave_program(ctx, 128 + ctx->signal);
   }
-  if (ctx->leaves && !ctx->leaver) ctx->exits = true;
+  bool has_left = ctx->leaves && !ctx->leaver;
+  if (has_left && lph_exit_group_may_close(ctx)) ctx->exits = true;
 }
 
 /* ---- ... without a signal
@@ -226,6 +234,7 @@ static int ending_gc(lua_State *L) {
   if (!ends || ctx->driving || !needs_leaver(ctx)) return 0;
   ctx->cur = &ctx->main_task;
   ctx->driving = L;
+  ctx->exit_member.is_turned = false;
   leave_program(ctx, 0);
   for (lph_drive_turn(ctx); !ctx->exits; lph_drive_turn(ctx)) {
     (void)lph_futures_settle(ctx);
@@ -268,6 +277,7 @@ static int core_handle_signals(lua_State *L) {
   } else if (ctx->signals_on) {
     rc = ph_rt_signals(ctx->rt, NULL, NULL);
     ctx->signals_on = false;
+    lph_exit_group_quit(ctx);
   }
   if (rc < 0) return lph_error(L, rc, NULL);
   lua_pushboolean(L, 1);
@@ -396,6 +406,7 @@ static int core_run(lua_State *L) {
   int rc = lph_signals(ctx);
   if (rc < 0) return lph_error(L, rc, "signals cannot be handled: %s", ph_err_text(rc));
   ph_loop_recheck_thread(ctx->loop);
+  ctx->exit_member.is_turned = false;
   lph_drive(ctx, L, run_is_over, NULL);
   ph_rt_rest(ctx->rt);
   ctx->halted = false;
