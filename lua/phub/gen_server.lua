@@ -18,6 +18,7 @@ require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
 local refusal = require "phub.internal.refusal"
+local server_state = require "phub.internal.server_state"
 require "phub.internal.wrapped"
 
 ---@alias phub.server phub.dest|{ hub: any, child: string|phub.hub_child_spec }
@@ -48,6 +49,10 @@ local gen_server = {
   --- or `exit` when it ended for another reason (err.reason).
   ---@type fun(dest: phub.server, reason?: any): true?, phub.error?
   stop = core.server_stop,
+  --- A copy of the server's state, once it has handled the messages before this request. No callback runs for it.
+  --- `nil, err`: as `call`, and `invalid_argument` (no gen_server), `not_supported` (its node runs 0.8.0).
+  ---@type fun(dest: phub.server, timeout?: number): any, phub.error?
+  get_state = server_state.get,
   --- Sets the calling server's timer of that name, for callbacks: handle_info gets { "timer", name } in
   --- `ms` milliseconds, and then every `ms` with `every = true`. A timer moves with the state.
   ---@type fun(name: string, ms: number, opts?: { every?: boolean }): true?, phub.error?

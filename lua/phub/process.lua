@@ -90,6 +90,9 @@ local process = {
   --- then has its turn first). Of another node's: `not_supported`.
   ---@type fun(pid: phub.pid): boolean?, phub.error?
   alive = core.alive,
+  --- The pids of all living processes of this node, in no particular order.
+  ---@type fun(): phub.pid[]
+  list = core.processes,
   --- What a process of this node does, and has done (doc/api/process.md). `nil, err`: `noproc`, `not_supported`
   --- (another node's).
   ---@type fun(pid: phub.pid): phub.process_info?, phub.error?

@@ -110,7 +110,8 @@ describe("on three nodes,", function()
   end)
 
   it("both explain mistakes", function()
-    assert.same({ 1, "phub: invalid_argument: acount is neither an actor type nor TYPE:NAME\n" },
+    assert.same({ 1, "phub: invalid_argument: acount is neither an actor type nor TYPE:NAME, and no child or " ..
+      "process has that name\n" },
       { run(nodes[1], "tail", "acount") })
     assert.same({ 1, "phub: no_child: there is no actor account:none\n" }, { run(nodes[1], "history", "account:none") })
   end)

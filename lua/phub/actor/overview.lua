@@ -1,16 +1,10 @@
 -- The node's side of what only `phub console` asks: the declared types, and the counters of all nodes.
 local actor_limits = require "phub.actor.limits"
-local application = require "phub.inspect.application"
-local ask = require "phub.peer.ask"
-local core = require "phub.core"
-local metrics = require "phub.inspect.metrics"
+local node_overview = require "phub.inspect.overview"
 local registry = require "phub.actor.base.registry"
 local signature = require "phub.internal.signature"
 
 local overview = {}
-
-local ASK_MS = 1000
-local INCARNATION = tostring(core.once_random()) -- the counters begin at 0 again when the node restarts
 
 ---@class phub.actor.overview.method
 ---@field name string
@@ -47,15 +41,12 @@ function QUESTIONS.types()
 end
 
 function QUESTIONS.counters_here()
-  return { at = core.now(), version = core.version, metrics = metrics.read(), methods = application.methods,
-    limits = actor_limits.list(), incarnation = INCARNATION }
+  local counters = node_overview.counters_here()
+  counters.limits = actor_limits.list()
+  return counters
 end
 
-function QUESTIONS.counters()
-  local answers, failed = ask.all({ "overview", "counters_here" }, ASK_MS)
-  for name, err in pairs(failed) do answers[name] = { error = err.code } end
-  return answers
-end
+QUESTIONS.counters = node_overview.counters
 
 --- Answers { "overview", name }.
 ---@param name "types"|"counters"|"counters_here"

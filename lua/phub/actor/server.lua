@@ -43,6 +43,13 @@ local function data_of(instance)
   return states.adopt(instance.def, core.once_unpack(data))
 end
 
+-- `self` of the running method, or else the state between methods.
+local function visible_state(instance)
+  local data = instance.fields or instance.data
+  if type(data) == "string" then return (core.once_unpack(data)) end
+  return data
+end
+
 local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
 
 -- A refused request must not create an actor, or anybody could fill the storage with such requests. But after an
@@ -364,6 +371,7 @@ function server.module(def)
     is_empty = function(instance) return instance.data == nil end,
     state_changed = notices.announce,
     refusal_of = helpers.refusal_of,
+    visible_state = visible_state,
     describe_message = describe_message,
     method_of = method_of,
     name_run = name_run,

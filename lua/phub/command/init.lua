@@ -22,15 +22,15 @@ local command = {
 --- In the order of the help.
 local NAMES = {
   "new", "serve", "run", "simulate", "check", "types", "ready", "console",
-  "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
-  "drain", "forget", "reset-cluster-size", "backup", "archive", "restore", "verify", "import", "find", "each",
-  "index", "profile", "completion",
+  "status", "ps", "why", "inspect", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail",
+  "history", "drain", "forget", "reset-cluster-size", "backup", "archive", "restore", "verify", "import", "find",
+  "each", "index", "profile", "completion",
 }
 command.names = NAMES
 
 -- Of the commands that ask a node, these change nothing.
 local READERS = { status = true, ps = true, why = true, logs = true, tail = true, history = true, backup = true,
-  find = true, profile = true }
+  find = true, profile = true, inspect = true }
 
 local COMMON = { help = { help = "shows this help, like -h" } }
 local ASKING = {

@@ -2,6 +2,7 @@ local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.base.print"
+local processes = require "phub.command.processes"
 local suspended = require "phub.command.suspended"
 
 local MARKS_MS = 1000
@@ -166,7 +167,7 @@ local function run_measured(by, filter, given, node)
 end
 
 return {
-  summary = "lists the children and their nodes",
+  summary = "lists the children and their nodes, or all processes",
   notes = "For a child that is not running, the reason is shown instead of a node. Use `phub why` for details.",
   asks = true,
   options = {
@@ -177,6 +178,8 @@ return {
     cause = { value = "CAUSE", help = "list only those with this cause" },
     busy = { help = "list the 20 children in the cluster that currently use the most CPU time" },
     large = { help = "list the 20 children in the cluster that use the most memory" },
+    queued = { help = "list the 20 children in the cluster with the most unread messages" },
+    processes = { help = "list all processes instead of the children, also with --busy, --large or --queued" },
     memory = { help = "break each node's memory down by actor type" },
     stored = { help = "list the 20 children that take the most disk space, with their replies and rows" },
     all = { help = "also list deleted actors that stay for their keys or messages" },
@@ -184,6 +187,7 @@ return {
   run = function(given, node)
     local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
     if command.refuse_node(given.node) then return command.WRONG_USE end
+    if given.processes or given.queued then return processes.show(given, node) end
     if given.stored then return run_stored(given, node) end
     if given.memory then return run_memory(given, node) end
     if given.suspended or given.cause then return suspended.show(given, node) end

@@ -1,4 +1,4 @@
--- `phub tail`. The nodes' side is phub/actor/observe/tail.lua.
+-- `phub tail`. The nodes' side is phub/inspect/tail.lua.
 local command = require "phub.command"
 local core = require "phub.core"
 local lines = require "phub.command.base.lines"
@@ -6,6 +6,10 @@ local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
 local LOOK_MS = 100
+local OBSTACLES = {
+  not_supported = "has no actors",
+  too_old = "runs phub 0.8.0, which is too old to tail a plain server",
+}
 
 local function is_before(a, b)
   if a.time ~= b.time then return a.time < b.time end
@@ -20,8 +24,7 @@ local function report_nodes(nodes, reported)
     if state == true then
       count = count + 1
     elseif state ~= reported[node] then
-      out.complain(node .. (state == "not_supported" and " has no actors" or
-        " has not answered") .. ": its methods are not shown")
+      out.complain(("%s %s: its methods are not shown"):format(node, OBSTACLES[state] or "has not answered"))
     end
   end
   if not next(reported) then
@@ -51,6 +54,19 @@ local function show_next(node, cursors, as_json)
   end
 end
 
+-- A node of 0.8.0 refuses a plain server as it does an unknown name, and any tail if it has no actors.
+---@param refusal phub.error
+---@return phub.error
+local function explain(refusal, node, target)
+  if refusal.code == "not_supported" and not target then
+    return core.error(refusal.code, node.node .. " runs no actors")
+  end
+  local _, err = node:ask { "hub_map", "names_here" }
+  local is_old = refusal.code == "invalid_argument" and err and err.code == "not_supported"
+  if is_old then refusal.message = ("%s, and %s %s"):format(refusal.message, node.node, OBSTACLES.too_old) end
+  return refusal
+end
+
 local function run(given, node)
   local cursors, reported, err = {}, {}, nil
   core.spawn(function()
@@ -59,7 +75,7 @@ local function run(given, node)
       report_nodes(nodes, reported)
       reported = nodes
     end)
-    err = problem or core.error("noconnection", node.node .. " has ended the tail")
+    err = problem and explain(problem, node, given[1]) or core.error("noconnection", node.node .. " has ended the tail")
   end)
   while not err and out.flush() do
     core.sleep(LOOK_MS)
@@ -69,13 +85,14 @@ local function run(given, node)
 end
 
 return {
-  summary = "prints each method of an actor as it ends, on all nodes, until interrupted",
+  summary = "prints each method of an actor or callback of a server as it ends, on all nodes, until interrupted",
   notes = [[
+A plain server is named by its child id, registered name or pid. Without a target, all actors are shown.
 A line has the time, the actor, the method, the sender, the outcome and the duration. With --json, each line is a
 separate object. Nothing is stored: if the output is too slow, lines are lost, and a line says how many.]],
-  arguments = "[TYPE|ID]",
+  arguments = "[TYPE|ID|NAME|PID]",
   most = 1,
   asks = true,
-  options = { args = { help = "also print arguments and results, which may be secrets" } },
+  options = { args = { help = "also print arguments and results, or messages and replies, which may be secrets" } },
   run = run,
 }

@@ -3,6 +3,7 @@ local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local cpu_shares = require "phub.inspect.cpu_shares"
 local inspect = require "phub.inspect.answers"
+local mailboxes = require "phub.inspect.processes.mailboxes"
 local memory = require "phub.inspect.memory"
 
 local measure = {}
@@ -129,7 +130,8 @@ end
 ---@return { child: { hub: string, id: string }?, mailbox: integer }?
 local function info_of(subject)
   if type(subject) == "table" then return { child = subject, mailbox = 0 } end
-  return core.info(subject)
+  local info = core.info(subject)
+  return info and { child = info.child, mailbox = mailboxes.count(subject) }
 end
 
 --- The first children of this node by what they take.

@@ -4,6 +4,7 @@
 -- child runs, and why it has failed.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local mailboxes = require "phub.inspect.processes.mailboxes"
 local stuck = require "phub.inspect.stuck"
 local rows = require "phub.hub.rows"
 local tasks = require "phub.inspect.tasks"
@@ -70,7 +71,8 @@ local function holders(hub, id)
     if node == core.node_self() and state == "running" then
       local info = core.info(detail) or {}
       list[i].started, list[i].call = info.started, core.pending_call(detail)
-      list[i].mailbox = info.mailbox ~= 0 and info.mailbox or nil
+      local queued = mailboxes.count(detail)
+      list[i].mailbox = queued > 0 and queued or nil
       list[i].once = stuck.status(detail)
     elseif node == core.node_self() and state == "stopping" then
       list[i].once = stuck.status_of_stopping(hub, id)

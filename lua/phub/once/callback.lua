@@ -17,6 +17,7 @@ local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
 local runs = require "phub.once.base.run"
 local server_advice = require "phub.internal.server_advice"
+local taps = require "phub.internal.taps"
 local values = require "phub.once.base.values"
 
 local callback = {}
@@ -150,7 +151,9 @@ end
 function callback.run(self, message, value, caller, by_id)
   local run = runs.new(message, caller, by_id, journal.version(self))
   self:enter("running", run)
+  local tapped = taps.begin and taps.begin(message, value)
   local ok, result, has_changed = xpcall(attempt, as_reason, self, run, value)
+  if tapped then tapped:ran(run, not ok and result) end
   if dry.examiner and ok then dry.stop(self, "commit") end
   if ok then return commit.perform(self, run, result, has_changed) end
   core.once_intercept(false)

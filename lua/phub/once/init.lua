@@ -51,6 +51,12 @@ once.interrupted = callback.interrupted
 ---@type fun(pid: phub.pid): phub.once.instance?
 once.instance_of = core.once_instance
 
+--- The state of a gen_server as its program knows it.
+---@param module table
+---@param state any
+---@return any
+function once.visible_state(module, state) return hosts.of(module).visible_state(state) end
+
 -- ---- Contexts and origins
 
 once.enter = contexts.enter

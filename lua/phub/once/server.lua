@@ -114,6 +114,12 @@ end
 -- No callback runs at this moment, so only the outbox can need a receipt.
 function operations.needs(self, envelope, caller) reply_now(self, caller, self.outbox.casts[envelope.id] ~= nil) end
 
+-- For gen_server.get_state.
+function operations.state(self, _, caller)
+  if self.ended then return core.once_refuse(caller, no_child(self).error) end
+  reply_now(self, caller, { state = self.host.visible_state(self.state) })
+end
+
 local function answer_again(self, envelope, caller, receipt)
   if not receipt.digest then
     local outcome = values.failure("refused", "this request has run before the actor was erased", "erased")

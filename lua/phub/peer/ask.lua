@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local future = require "phub.future"
 local monitors = require "phub.peer.monitors"
+local server_state = require "phub.internal.server_state"
 
 local ask = {}
 
@@ -28,14 +29,28 @@ function ask.handle(name, handler) handlers[name] = handler end
 ---@param load fun(): table<string, phub.peer.handler>
 function ask.set_defaults(load) load_defaults = load end
 
+local OLD_REFUSAL = "this node's release does not know the question" -- of 0.8.0, whatever the cause
+local NEEDS_ACTORS = { actor_history = true, call_actor = true, repair_actor = true, matching_defaults = true,
+  read_actor = true, read_batch = true }
+
+-- A handler is also missing if the program has not loaded its module, so only an old node's release is blamed.
+---@param is_old boolean  the node runs 0.8.0
+---@return phub.error
+local function unknown_question(node, name, is_old)
+  if NEEDS_ACTORS[name] then return core.error("not_supported", node .. " runs no actors") end
+  if is_old then return core.error("not_supported", node .. " runs phub 0.8.0, which is too old for this") end
+  return core.error("not_supported", ("%s has nothing that answers %s"):format(node, core.text(name)))
+end
+
 --- Answers { name, arguments... } in the calling process.
 ---@param question table
 ---@param say? phub.peer.say
 ---@return any
 ---@return phub.error?
 function ask.answer(question, say)
-  local handler = type(question) == "table" and (handlers[question[1]] or load_defaults()[question[1]])
-  if not handler then return nil, core.error("not_supported", "this node's release does not know the question") end
+  local name = type(question) == "table" and question[1]
+  local handler = handlers[name] or load_defaults()[name]
+  if not handler then return nil, unknown_question(core.node_self(), name, false) end
   return handler(say, table.unpack(question, 2))
 end
 
@@ -129,8 +144,12 @@ function ask.node(name, question, timeout, each)
   waiting[number] = entry
   local ok, err = core.ask(name, number, question)
   if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
-  return wait_for(entry, timeout, each)
+  local value, problem = wait_for(entry, timeout, each)
+  local is_unknown = type(problem) == "table" and problem.message == OLD_REFUSAL
+  return value, is_unknown and unknown_question(name, question[1], true) or problem
 end
+
+function server_state.ask_node(name, dest, timeout) return ask.node(name, { "find_server", dest }, timeout) end
 
 --- Puts a question to several nodes at once, of which this one may be one.
 ---@param names string[]

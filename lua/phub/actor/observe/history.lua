@@ -2,7 +2,7 @@
 --
 -- The entries are a group of phub.actor.state.records, whose keys from 1 on are the slots of a ring. So an entry costs one record.
 local core = require "phub.core"
-local excerpts = require "phub.actor.observe.excerpts"
+local excerpts = require "phub.inspect.excerpts"
 local hub_states = require "phub.hub.states"
 local records = require "phub.actor.state.records"
 local registry = require "phub.actor.base.registry"

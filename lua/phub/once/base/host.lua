@@ -139,6 +139,10 @@ DEFAULT.place_of = nothing
 
 -- ---- For operators
 
+--- The state as the program knows it, for `phub inspect` and gen_server.get_state. Runs no code of the program's.
+---@type fun(state: any): any
+DEFAULT.visible_state = function(state) return state end
+
 ---@type fun(message: any): string?
 DEFAULT.describe_message = nothing
 

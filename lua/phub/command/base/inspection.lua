@@ -1,0 +1,161 @@
+-- Finds and describes the processes of a target, for `phub inspect` and the console.
+local core = require "phub.core"
+local outline = require "phub.inspect.values.outline"
+local paths = require "phub.inspect.values.paths"
+local sorted_keys = require "phub.internal.sorted_keys"
+local why = require "phub.inspect.why"
+
+local inspection = {}
+
+local READ_MS, ANSWER_MS = 3000, 10000
+local IS_ROOT = { state = true, messages = true, children = true }
+
+---@class phub.inspection.resting  a child without a process
+---@field hub string
+---@field id string
+---@field waiting? string  see phub.why.answer
+---@field why string
+---@field state? phub.outline  saved by a sleeper
+---@field part? { path: string, value: phub.outline }
+---@field cuts phub.outline.cut[]
+
+---@class phub.inspection
+---@field reports (phub.processes.report|{ why: string? })[]
+---@field resting phub.inspection.resting[]
+---@field gaps string[]  a sentence for each node that is left out
+---@field is_unsure boolean  such a node has not answered
+
+--- Adds a path to a query. One that does not begin with a root is a path in the state.
+---@param query phub.processes.query
+---@param path? string
+---@return string? problem
+function inspection.set_path(query, path)
+  if not path and not query.skip then return nil end
+  local steps = paths.parse(path or "state")
+  if not steps then return 'a path such as state.players["ann lee"][3] or messages[1] expected' end
+  query.root = IS_ROOT[steps[1].key] and table.remove(steps, 1).key or "state"
+  query.steps = steps
+  if query.root == "children" and steps[1] then return "a supervisor's child is inspected by its pid" end
+end
+
+--- A sentence for each node that has failed to answer.
+---@param failed table<string, phub.error>
+---@return string[]
+function inspection.gaps(failed)
+  local texts = {}
+  for i, name in ipairs(sorted_keys(failed)) do texts[i] = failed[name].message end
+  return texts
+end
+
+-- A read of a saved state does not wake its child.
+---@param child phub.inspection.resting
+---@param query phub.processes.query
+---@return phub.error?
+local function add_saved_state(node, child, query)
+  local entry
+  node:ask({ "states", child.hub, { child.id }, READ_MS }, 2 * READ_MS, function(entries) entry = entries[1] end)
+  local saved = entry and entry.packed and core.state_unpack(entry.packed)
+  if not saved or saved.state == nil then return nil end
+  local part, err = outline.of_part(saved.state, "state", query.steps or {}, query, child.cuts)
+  if query.root then child.part = part else child.state = part and part.value end
+  return err
+end
+
+-- The node that the command is connected to may not run the child's hub.
+---@param knower string
+---@return phub.console.node
+local function relayed(node, knower)
+  return { ask = function(_, question, timeout, each)
+    local ms = timeout or READ_MS
+    return node:ask({ "processes", "relay", knower, question, ms }, ms + READ_MS, each)
+  end }
+end
+
+---@param found phub.inspection
+---@param answer phub.why.answer
+---@return phub.error?
+local function add_child(found, node, answer, query)
+  local has_process = false
+  for _, report in ipairs(found.reports) do
+    if report.hub == answer.hub and report.id == answer.id then
+      report.why = why.text(answer)
+      has_process = true
+    end
+  end
+  if has_process then return nil end
+  local child = { hub = answer.hub, id = answer.id, waiting = answer.waiting, why = why.text(answer), cuts = {} }
+  table.insert(found.resting, child)
+  local wants_state = not query.root or query.root == "state"
+  if answer.waiting == "asleep" and wants_state then return add_saved_state(node, child, query) end
+end
+
+---@param node phub.command.link|phub.console.node
+---@param target string
+---@param query phub.processes.query
+---@return phub.inspection?
+---@return phub.error?
+function inspection.read(node, target, query)
+  local findings, err = node:ask({ "processes", "inspect", target, query }, ANSWER_MS)
+  if not findings then return nil, err end
+  local found = { reports = findings.reports, resting = {}, gaps = inspection.gaps(findings.failed), is_unsure = false }
+  for _, failure in pairs(findings.failed) do found.is_unsure = found.is_unsure or failure.code ~= "not_supported" end
+  local may_be_child = findings.knowers[1] or not found.reports[1] and not target:find "^<.*>$"
+  if not may_be_child or query.node and not found.reports[1] then return found end
+  local knower = findings.knowers[1] and relayed(node, findings.knowers[1]) or node
+  for _, answer in ipairs(knower:ask { "why", target, query.hub } or {}) do
+    err = add_child(found, knower, answer, query)
+    if err then return nil, err end
+  end
+  return found
+end
+
+-- ---- In words
+
+---@param ms number
+---@return string
+function inspection.duration(ms)
+  if ms < 1000 then return ("%d ms"):format(ms // 1) end
+  if ms < 120000 then return ("%.1f s"):format(ms / 1000) end
+  if ms < 7200000 then return ("%d min"):format(ms // 60000) end
+  return ("%.1f h"):format(ms / 3600000)
+end
+
+local DOING = {
+  idle = "is idle", computing = "computes", runnable = "waits for its turn", receiving = "waits for a message",
+  sleeping = "sleeps", held = "is held until its move or a commit is over", waiting = "waits",
+}
+
+---@param call phub.why.call
+---@return string
+local function call_text(call)
+  local callee = call.child and ("child %s of hub %s"):format(call.child, call.hub) or call.process or "a process"
+  if not call.node then return ("waits to send a call to %s"):format(callee) end
+  return ("waits for the reply of %s%s"):format(callee, callee:find "^<" and "" or " on " .. call.node)
+end
+
+---@param activity phub.processes.activity
+---@return string
+function inspection.activity_text(activity)
+  local text = activity.call and call_text(activity.call) or DOING[activity.state]
+  if activity.state == "waiting" and activity.waits_in then text = text .. " in " .. activity.waits_in end
+  local times = {}
+  times[#times + 1] = activity.ms and inspection.duration(activity.ms) .. " so far"
+  times[#times + 1] = activity.timeout_ms and inspection.duration(activity.timeout_ms) .. " left"
+  return times[1] and ("%s (%s)"):format(text, table.concat(times, ", ")) or text
+end
+
+---@param frame phub.processes.frame
+---@return string
+function inspection.frame_text(frame)
+  local place = frame.file and ("%s:%d"):format(frame.file, frame.line) or "[C]"
+  return frame.name and ("%s in %s"):format(place, frame.name) or place
+end
+
+---@param timer { name?: string, ms?: integer, every_ms?: integer }
+---@return string
+function inspection.due_text(timer)
+  local text = timer.ms and "in " .. inspection.duration(timer.ms) or "never"
+  return timer.every_ms and ("%s, then every %s"):format(text, inspection.duration(timer.every_ms)) or text
+end
+
+return inspection

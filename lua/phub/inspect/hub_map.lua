@@ -1,0 +1,120 @@
+-- The console's view of a hub: its nodes, some children of each, and the latest moves and restarts.
+-- The questions are { "hub_map", name, arguments... }.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+local inspect = require "phub.inspect.answers"
+local sorted_keys = require "phub.internal.sorted_keys"
+
+local hub_map = {}
+
+local ASK_MS, READ_MS = 700, 8000
+local MAX_IDS = 60 -- for each place
+local MAX_EVENTS = 50
+
+---@class phub.hub_map.event
+---@field kind "moved"|"restarted"
+---@field id string
+---@field is_cut? true  the id is longer
+---@field node string
+---@field from? string  unknown if the child's node was lost
+---@field time integer  ms since 1970
+---@field age_ms integer
+
+---@class phub.hub_map.place : phub.inspect.place
+---@field count integer  of the children whose id contains the text
+---@field ids string[]  some of them
+
+---@return string[]
+function hub_map.names_here()
+  local names = {}
+  for i, hub in ipairs(core.hubs()) do names[i] = hub.hub_id end
+  return names
+end
+
+---@return table<string, string>  a node that runs it, by hub
+local function find_hubs()
+  local nodes = {}
+  for node, names in pairs((ask.all({ "hub_map", "names_here" }, ASK_MS))) do
+    for _, name in ipairs(names) do nodes[name] = node end
+  end
+  return nodes
+end
+
+--- The hubs of all nodes.
+---@return string[]
+function hub_map.names() return sorted_keys(find_hubs()) end
+
+---@param hub_id string
+---@return { events: phub.hub_map.event[], moves: integer, restarts: integer }|false
+function hub_map.events_here(hub_id)
+  local events, moves, restarts = core.hub_recent(hub_id)
+  if not events then return false end
+  for _, event in ipairs(events) do
+    event.node = core.node_self()
+    event.age_ms = core.wall() - event.time
+  end
+  return { events = events, moves = moves, restarts = restarts }
+end
+
+---@return phub.hub_map.place[]
+local function read_places(hub_id, text)
+  local by_name, places = {}, {}
+  inspect.children({ hub = hub_id }, function(ids, place)
+    local name = place.node or place.waiting
+    local known = by_name[name] or { node = place.node, waiting = place.waiting, count = 0, ids = {} }
+    by_name[name] = known
+    for _, id in ipairs(ids) do
+      if text == "" or id:find(text, 1, true) then
+        known.count = known.count + 1
+        if known.count <= MAX_IDS then table.insert(known.ids, id) end
+      end
+    end
+  end)
+  for i, name in ipairs(sorted_keys(by_name)) do places[i] = by_name[name] end
+  return places
+end
+
+local function add_events(map, hub_id)
+  local answers, failed = ask.all({ "hub_map", "events_here", hub_id }, ASK_MS)
+  local events = {}
+  for _, answer in pairs(answers) do
+    if answer then
+      table.move(answer.events, 1, #answer.events, #events + 1, events)
+      map.moves = map.moves + answer.moves
+      map.restarts = map.restarts + answer.restarts
+    end
+  end
+  table.sort(events, function(a, b) return a.time > b.time or a.time == b.time and a.id < b.id end)
+  map.events = table.move(events, 1, MAX_EVENTS, 1, {})
+  map.failed = failed
+end
+
+---@param hub_id string
+---@param text string  only children whose id contains it
+---@return table?, phub.error?
+function hub_map.read_here(hub_id, text)
+  local status = inspect.status(ASK_MS)
+  local map = { problems = {}, zones = status.zones, moves = 0, restarts = 0 }
+  for _, hub in ipairs(status.hubs) do
+    if hub.id == hub_id then map.hub = hub end
+  end
+  if not map.hub then return nil, core.error("not_alive", "no node runs a hub " .. hub_id) end
+  for _, problem in ipairs(status.problems) do
+    if (problem.hub or hub_id) == hub_id then table.insert(map.problems, problem) end
+  end
+  map.places = read_places(hub_id, text)
+  add_events(map, hub_id)
+  return map
+end
+
+--- The same from any node that runs the hub.
+---@param hub_id string
+---@param text string
+---@return table?, phub.error?
+function hub_map.read(hub_id, text)
+  local node = not inspect.hubs(hub_id) and find_hubs()[hub_id]
+  if node then return ask.node(node, { "hub_map", "read_here", hub_id, text }, READ_MS) end
+  return hub_map.read_here(hub_id, text)
+end
+
+return hub_map

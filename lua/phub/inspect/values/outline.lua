@@ -1,0 +1,219 @@
+-- The outline of any Lua value: a copy of limited size that can be sent, and that marks what it leaves out.
+--
+-- No metamethod runs. Tables are opened breadth first, so that one large field does not hide the others. The copy is
+-- made in one step of bounded length. Only the counting of large tables takes several turns.
+local core = require "phub.core"
+local paths = require "phub.inspect.values.paths"
+
+local outline = {}
+
+local next = core.unordered_next
+
+outline.MAX_DEPTH = 20
+
+local DEFAULT_DEPTH = 6
+local ROOT_ENTRIES, TABLE_ENTRIES, ALL_ENTRIES = 100, 30, 1000
+local ROOT_BYTES, STRING_BYTES = 10000, 200
+local MAX_SORTED = 1000 -- keys of a table. A larger one is shown in the order of `next`
+local MAX_SCANNED = 10000 -- keys of all tables in the one step
+local MAX_COUNTED = 2000000
+local MAX_CUTS = 100
+
+--- Numbers, booleans and short strings stand for themselves.
+---@alias phub.outline number|boolean|string|phub.outline.node
+
+---@class phub.outline.node  has `text`, `part` or `keys`
+---@field text? string  of a function, a pid, a table that is shown elsewhere...
+---@field part? string  of a long string
+---@field keys? phub.outline[]  of a table
+---@field values? phub.outline[]
+---@field size? integer  the bytes of that string, or the entries of that table
+---@field is_larger? boolean  the table has at least `size` entries
+---@field skip? integer  the bytes or entries before those that are shown
+
+---@class phub.outline.cut  the arguments that show what was left out
+---@field path string
+---@field skip integer
+
+---@class phub.outline.options
+---@field depth? integer
+---@field skip? integer  bytes or entries of the value itself
+---@field is_brief? boolean  the value is one of many
+
+---@class phub.outline.work
+---@field queue { value: table, node: phub.outline.node, path: string, depth: integer }[]
+---@field shown table<table, string>  their paths
+---@field cuts phub.outline.cut[]
+---@field entries integer  that may still be shown
+---@field scans integer  keys that may still be read
+
+---@param work phub.outline.work
+local function note_cut(work, path, skip)
+  if #work.cuts < MAX_CUTS then table.insert(work.cuts, { path = path, skip = skip }) end
+end
+
+---@param value any  no table, string, number or boolean
+---@return string
+local function text_of(value)
+  if core.is_pid(value) or core.is_ref(value) then return core.text(value) end
+  if value == core.json_null then return "null" end
+  local info = type(value) == "function" and debug.getinfo(value, "S")
+  if info and info.what ~= "C" then return ("<function %s:%d>"):format(info.short_src, info.linedefined) end
+  local metatable = debug.getmetatable(value)
+  local name = metatable and rawget(metatable, "__name")
+  return value == nil and "nil" or ("<%s>"):format(type(name) == "string" and name:sub(1, STRING_BYTES) or type(value))
+end
+
+---@param work phub.outline.work
+---@return phub.outline
+local function cut_string(work, text, path, skip, bytes)
+  if skip == 0 and #text <= bytes then return text end
+  skip = math.min(skip, #text)
+  local part = text:sub(skip + 1, skip + bytes)
+  if skip + #part < #text then
+    part = part:gsub("[\xC0-\xFF][\x80-\xBF]?[\x80-\xBF]?$", "")
+    note_cut(work, path, bytes == ROOT_BYTES and skip + #part or 0)
+  end
+  return { part = part, size = #text, skip = skip }
+end
+
+-- A table is opened later.
+---@param work phub.outline.work
+---@return phub.outline
+local function add(work, value, path, depth)
+  local kind = type(value)
+  if kind == "number" or kind == "boolean" then return value end
+  if kind == "string" then return cut_string(work, value, path, 0, STRING_BYTES) end
+  if kind ~= "table" then return { text = text_of(value) } end
+  if work.shown[value] then return { text = ("<same as %s>"):format(work.shown[value]) } end
+  local node = { keys = {}, values = {}, skip = 0 }
+  work.shown[value] = path
+  table.insert(work.queue, { value = value, node = node, path = path, depth = depth })
+  return node
+end
+
+local RANKS = { number = 1, string = 2 }
+
+local function is_before(a, b)
+  local rank_a, rank_b = RANKS[type(a)] or 3, RANKS[type(b)] or 3
+  if rank_a ~= rank_b then return rank_a < rank_b end
+  if rank_a == 3 or rank_a == 2 and math.min(#a, #b) > STRING_BYTES then
+    return paths.key_text(a) < paths.key_text(b)
+  end
+  return a < b
+end
+
+---@return phub.outline
+local function outline_key(key)
+  local kind = type(key)
+  if kind == "number" or kind == "boolean" or kind == "string" and #key <= STRING_BYTES then return key end
+  return { text = paths.key_text(key) }
+end
+
+-- At most `count` keys that follow the key `after`, and whether there are more.
+---@return any[], boolean
+local function read_keys(value, after, count)
+  local keys = {}
+  for key in next, value, after do
+    if #keys == count then return keys, true end
+    keys[#keys + 1] = key
+  end
+  return keys, false
+end
+
+-- Copies the entries from `skip` on. In a large table, these follow the key `after`.
+---@param work phub.outline.work
+local function open(work, item, most, skip, after)
+  local node = item.node
+  local is_in_budget = item.depth > 0 and work.entries > 0 and work.scans > 0
+  local keys, is_large = read_keys(item.value, after, is_in_budget and MAX_SORTED or 0)
+  local first = after == nil and skip + 1 or 1
+  local is_sorted = after == nil and not is_large
+  if is_sorted then table.sort(keys, is_before) end
+  work.scans = work.scans - #keys
+  node.size = after == nil and #keys or skip + #keys
+  node.is_larger = is_large or nil
+  node.skip = math.min(skip, node.size)
+  item.needs_count = is_large and is_in_budget
+  for i = first, math.min(#keys, first + math.min(most, work.entries) - 1) do
+    local key = keys[i]
+    table.insert(node.keys, outline_key(key))
+    table.insert(node.values, add(work, rawget(item.value, key), paths.join(item.path, key), item.depth - 1))
+  end
+  work.entries = work.entries - #node.keys
+  if is_large or node.skip + #node.keys < node.size then note_cut(work, item.path, node.skip + #node.keys) end
+end
+
+-- In a large table, the key after which the entries from `skip` on follow.
+local function key_before(value, skip)
+  if skip == 0 or not select(2, read_keys(value, nil, MAX_SORTED)) then return nil end
+  local last, count = nil, 0
+  local is_whole = paths.traverse(value, function(key)
+    last = key
+    count = count + 1
+    return count == skip
+  end)
+  if not is_whole then error("the table has changed", 0) end
+  return last
+end
+
+---@param work phub.outline.work
+local function count_large_tables(work)
+  local left = MAX_COUNTED
+  for _, item in ipairs(work.queue) do
+    if item.needs_count then
+      local count = 0
+      local is_whole = paths.traverse(item.value, function()
+        count = count + 1
+        return count >= left
+      end)
+      item.node.size = math.max(item.node.size, count, count >= left and rawlen(item.value) or 0)
+      item.node.is_larger = not is_whole or count >= left or nil
+      left = left - count
+    end
+  end
+end
+
+--- Adds what was left out to `cuts`. Raises if the value is a large table that changes while entries are skipped.
+---@param value any
+---@param path string
+---@param options phub.outline.options
+---@param cuts phub.outline.cut[]
+---@return phub.outline
+function outline.of(value, path, options, cuts)
+  local skip = options.skip or 0
+  local share = options.is_brief and 10 or 1
+  local work = { queue = {}, shown = {}, cuts = cuts, entries = ALL_ENTRIES // share, scans = MAX_SCANNED // share }
+  if type(value) == "string" then
+    return cut_string(work, value, path, skip, options.is_brief and STRING_BYTES or ROOT_BYTES)
+  end
+  local root = add(work, value, path, options.depth or DEFAULT_DEPTH)
+  if type(value) ~= "table" then return root end
+  core.undisturbed(function(after)
+    open(work, work.queue[1], options.is_brief and TABLE_ENTRIES or ROOT_ENTRIES, skip, after)
+    for i = 2, math.maxinteger do
+      if not work.queue[i] then return end
+      open(work, work.queue[i], TABLE_ENTRIES, 0, nil)
+    end
+  end, key_before(value, skip))
+  if not options.is_brief then count_large_tables(work) end
+  return root
+end
+
+--- The same for the part of a value to which the steps lead.
+---@param value any
+---@param path string  of the whole value
+---@param steps phub.paths.step[]
+---@param options phub.outline.options
+---@param cuts phub.outline.cut[]
+---@return { path: string, value: phub.outline }?
+---@return phub.error?  `not_found`, `again`
+function outline.of_part(value, path, steps, options, cuts)
+  local part, found = paths.follow(value, path, steps)
+  if part == nil and steps[1] then return nil, core.error("not_found", found) end
+  local ok, result = pcall(outline.of, part, found, options, cuts)
+  if not ok then return nil, core.error("again", found .. " has changed while it was read; try again") end
+  return { path = found, value = result }
+end
+
+return outline
