@@ -62,6 +62,8 @@ enum {                    /* events, to the other machine */
                          */
        PH_EV_REPLACED, /* a = incarnation: a newer node of this name has taken this one's place; the
                           others do not link this one any more */
+       PH_EV_RESUMED,  /* this OS process was stopped from a until b, ns; before the events that
+                          follow from that */
        PH_EV_RENEWED   /* a = incarnation, which this node has from now on; before any NODE_UP:
                          others remembered a later one of its name than the clock had given it */
 };

@@ -90,6 +90,7 @@ void ph__resumed(ph_cluster *c, uint64_t now) {
   uint64_t grace = now + 2 * c->interval;
   ph_logf(&c->env, PH_LOG_INFO, "cluster: this process was stopped for %llu ms",
           (unsigned long long)((now - c->seen) / PH_MS(1)));
+  ph__tell(c, PH_EV_RESUMED, c->seen, now, NULL, 0);
   PH_EACH(ph__node, node, &c->nodes, in_all) {
     if (ph__way(node)) ph__way(node)->grace = grace;
     node->asked = node->peer != 0;

@@ -1,7 +1,7 @@
 /* Draining a node: its children and replicas move to other nodes, as far as these can take them,
- * and none begins here while there are others. The node stays in the view, and is to get children
- * again later. A drained member says so with its view, so all place children alike: see
- * ph__takes_children. */
+ * and only those begin here that can run nowhere else (placement/reserve.h). The node stays in the
+ * view, and is to get children again later. A drained member says so with its view, so all place
+ * children alike: see ph__takes_children. */
 #include "hub/internal.h"
 
 enum {
@@ -34,35 +34,80 @@ static int refusal(const ph_hub *h) {
   return ph__others_take_children(h) ? 0 : PH_ENOTARGET;
 }
 
-/* A guided child belongs on its node although that is drained. */
-static bool is_to_go(ph_hub *h, const ph_row *r) {
+/* True if the child is here because it has failed on a node that will try it again. */
+static bool awaits_retry(const ph_hub *h, const ph_row *r) {
+  const ph_fact *own_pass = ph__pass_find(r, &h->self);
+  if (h->placement.reserve.size == 0 || (own_pass && own_pass->serial)) return false;
+  for (const ph_fact *f = r->passes; f; f = f->next)
+    if (f->serial && ph__takes_children(h, f->owner)) return true;
+  return false;
+}
+
+static bool belongs_elsewhere(ph_hub *h, const ph_row *r) {
   return !r->live || (ph__home_of(h, r) && !ph__is_home(h, r));
 }
 
-/* Children that are here, and that no other node may run. False: others have yet to go. */
-static bool count_kept(ph_hub *h, bool over, size_t *kept) {
-  *kept = 0;
+static bool is_held(const ph_fact *own) {
+  return own->state != PH_FACT_PASSED && own->state != PH_FACT_ARRIVING;
+}
+
+/* True if no child of this node is to go. Until `is_late`, those that are retried count too. */
+static bool have_all_gone(ph_hub *h, bool is_late) {
   PH_EACH(const ph_fact, f, &h->self.facts, in_owner) {
-    if (f->state == PH_FACT_PASSED || f->state == PH_FACT_ARRIVING) continue;
-    if (!over && is_to_go(h, f->row)) return false;
-    ++*kept;
+    if (!is_held(f)) continue;
+    if (ph__owns_state(ph__move_of(f->row->child))) return false; /* it may yet be lost */
+    if (belongs_elsewhere(h, f->row) || (!is_late && awaits_retry(h, f->row))) return false;
   }
   return true;
 }
 
-/* Those that have left may still be starting elsewhere. */
-static bool is_on_its_way(ph_hub *h, const ph_row *r) {
-  if (!r->live || !r->live->left) return false;
-  for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->state == PH_FACT_RUNNING || f->state == PH_FACT_BACKOFF) return false;
-  return r->facts || ph__home_of(h, r);
+static size_t count_held(const ph_hub *h) {
+  size_t count = 0;
+  PH_EACH(const ph_fact, f, &h->self.facts, in_owner) count += is_held(f);
+  return count;
 }
 
-static bool all_have_begun(ph_hub *h) {
+size_t ph_hub_kept(ph_hub *h, ph_key *example) {
+  bool is_draining = !ph_list_empty(&h->moves.drains);
+  size_t count = 0;
+  if (!h->life.is_drained) return 0;
+  PH_EACH(const ph_fact, f, &h->self.facts, in_owner) {
+    if (!is_held(f) || (is_draining && belongs_elsewhere(h, f->row))) continue;
+    if (count++ == 0) *example = (ph_key){f->row->id, f->row->id_len};
+  }
+  return count;
+}
+
+typedef enum whereabouts { /* of a child that has left this node during the drain */
+                           ARRIVED,
+                           ON_ITS_WAY,
+                           RETURNED,
+                           DOWN, /* and waiting for it would not help */
+                           WHEREABOUTS
+} whereabouts;
+
+static whereabouts locate(ph_hub *h, const ph_row *r) {
+  const ph_fact *own = ph__fact_find(r, &h->self), *own_pass = ph__pass_find(r, &h->self);
+  if (own && is_held(own)) return RETURNED;
+  bool may_lose_state = ph__keeps_state(h) && !r->live->spec->durable;
+  bool is_hopeless = own_pass && own_pass->serial && !may_lose_state;
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    if (ph__has_run(f)) return ARRIVED;
+    if (ph__shows_ruin(f)) is_hopeless = true;
+  }
+  return !is_hopeless && (r->facts || ph__home_of(h, r)) ? ON_ITS_WAY : DOWN;
+}
+
+static void count_departed(ph_hub *h, size_t counts[WHEREABOUTS]) {
   for (size_t i = 0; i < PH_BUCKETS; i++)
     PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket)
-      if (is_on_its_way(h, r)) return false;
-  return true;
+      if (r->live && r->live->left) counts[locate(h, r)]++;
+}
+
+static void forget_departures(ph_hub *h) {
+  for (size_t i = 0; i < PH_BUCKETS; i++)
+    PH_EACH(ph_row, r, &h->registry.buckets[i], bucket)
+      if (r->live) r->live->left = false;
 }
 
 /* ---- Those who wait for it */
@@ -87,6 +132,19 @@ static void completed(ph_hub *h, const ph_drain *d) {
   ph_w_uint(b, d->kept);
 }
 
+/* The counter of departures also covers children that have ended since, or sleep in a database. */
+static void count_results(ph_hub *h, ph_drain *d, const size_t departed[WHEREABOUTS]) {
+  size_t down = departed[ON_ITS_WAY] + departed[DOWN], failed = down + departed[RETURNED];
+  size_t left = h->moves.left - d->left_before, forced = h->moves.forced - d->forced_before;
+  size_t arrived = left > failed ? left - failed : 0;
+  d->forced = forced < arrived ? forced : arrived;
+  d->moved = arrived - d->forced;
+  d->kept = count_held(h);
+  if (down)
+    ph_logf(h->env, PH_LOG_WARN, "hub %s: the drain has ended, and %zu of its children run nowhere",
+            h->id, down);
+}
+
 static void look(ph_hub *h, ph_drain *d) {
   uint64_t now = ph_now(h->env);
   bool late = now >= d->due, last = late && now - d->due >= PH_MS(FORCED_MS);
@@ -98,15 +156,16 @@ static void look(ph_hub *h, ph_drain *d) {
   }
   if (late) ph__children_urge(h);
   if (!last && !h->view.agreed) return;
-  if (!count_kept(h, last, &d->kept) || (!last && !all_have_begun(h))) return;
+  if (!last && !have_all_gone(h, late)) return;
+  size_t departed[WHEREABOUTS] = {0};
+  count_departed(h, departed);
+  if (!last && departed[ON_ITS_WAY]) return;
   if (!ph__durable_is_drained(h)) {
     if (!last) return;
     ph_logf(h->env, PH_LOG_WARN, "hub %s: the drain has timed out before all replicas had moved",
             h->id);
   }
-  d->moved = h->moves.left - d->left_before;
-  d->forced = h->moves.forced - d->forced_before;
-  d->moved -= d->forced;
+  count_results(h, d, departed);
   completed(h, d);
   over(d, 0);
 }
@@ -141,6 +200,7 @@ int ph_hub_drain(ph_hub *h, uint64_t due, ph_drain *d) {
   d->forced_before = h->moves.forced;
   ph_timer_init(&d->timer, on_timer);
   if (ph_timer_start(&h->sys->timers, &d->timer, ph_due(h->env, LOOK_MS))) return PH_ENOMEM;
+  if (ph_list_empty(&h->moves.drains)) forget_departures(h);
   ph_list_push(&h->moves.drains, &d->list);
   set_drained(h, true);
   return 0;

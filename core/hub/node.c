@@ -291,6 +291,9 @@ void ph_node_event(ph_node *n, uint32_t type, uint64_t a, uint64_t b, const uint
   case PH_EV_REPLACED:
     replaced(n, a);
     break;
+  case PH_EV_RESUMED:
+    PH_EACH(ph_hub, h, &n->hubs, all) ph__node_resumed(h, a, b);
+    break;
   case PH_EV_RENEWED:
     n->renew = a;
     (void)!renew(n);

@@ -79,7 +79,7 @@ size_t ph_hub_quorum(const ph_hub *h) {
 
 bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member) {
   const ph_member *m = member == h->self.node ? &h->self : ph__member(h, member);
-  return m && ph__drained(m) && !ph__has_stepped_aside(m);
+  return m && ph__is_drained_by_user(m);
 }
 
 bool ph_hub_missing_voter(ph_hub *h, ph_index_iter *it, ph_key *name) {

@@ -76,6 +76,8 @@ size_t ph_hub_quorum(const ph_hub *h);
 /* True if the hub has no quorum because too few of the nodes that count for it are in view. */
 bool ph_hub_lacks_nodes(ph_hub *h, size_t *present, size_t *needed);
 bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member); /* by its program or an operator */
+/* How many children are on this node although it is drained, and the id of one of them. */
+size_t ph_hub_kept(ph_hub *h, ph_key *example);
 /* While this node takes no children because it keeps dropping out: what it loses. Else NULL. */
 const char *ph_hub_keeps_losing(const ph_hub *h);
 /* The next node that has a vote under majority_quorum and does not run the hub in view, in no

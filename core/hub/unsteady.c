@@ -1,5 +1,5 @@
 /* A node that keeps dropping out would cost a failover each time. So it drains itself until it has
- * been steady for a minute. It keeps its vote.
+ * been steady for a minute. It keeps its vote, and the children that can run nowhere else.
  *
  * It does so only while the others can do without it. Once they cannot, it takes children until it
  * drops out again, so nodes that are all unsteady do not take turns for ever. */
@@ -8,6 +8,7 @@
 static const char *const REASONS[PH_SYMPTOMS] = {
     [PH_LOST_MEMBERS] = "its connection to the other members",
     [PH_LOST_LEASES] = "its quorum",
+    [PH_FROZEN] = "its connection to the other members, because its process freezes",
     [PH_LOST_SESSION] = "its session in the database",
 };
 
@@ -47,7 +48,8 @@ static bool is_needed(const ph_hub *h) {
     substitutes += is_substitute(m);
     unsteady += m->phase == PH_INCLUDED && ph__has_stepped_aside(m);
   }
-  return substitutes < unsteady || has_only_code(h, substitute);
+  if (substitutes < unsteady) return true;
+  return !ph__may_use_reserve(h) && has_only_code(h, substitute);
 }
 
 /* A part of the cluster, which this node sees while it returns, decides nothing. */

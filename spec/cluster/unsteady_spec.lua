@@ -141,6 +141,30 @@ describe("a node that keeps dropping out", function()
     assert.equal(0, cluster[1]:run(function() return phub.call("actors", "rare", 0) end))
   end)
 
+  it("takes a child that its strategy places nowhere else, and no other child", function()
+    local cluster <close> = testing.cluster { node = NODE, setup = function()
+      local hashing = phub.strategy.distribution.consistent_hashing
+      local on_gpu = setmetatable({ name = "on_gpu" }, { __index = hashing })
+      function on_gpu.belongs_to(_, hub, ids, instances, nodes)
+        local places = hashing:belongs_to(hub, ids, instances, nodes)
+        places.render = { nodes[#nodes]:match "^n3@.*" }
+        return places
+      end
+      assert(phub.start_link { hub_id = "actors", distribution_strategy = on_gpu,
+        partition_tolerance_strategy = with_leases(phub.strategy.partition_tolerance) })
+    end }
+    cluster:sleep(3000)
+    cluster[1]:run(function()
+      for i = 0, CHILDREN do
+        local id = i == 0 and "render" or id_of(i)
+        assert(phub.call("actors", { id = id, start = { "spec.support.ballast", "start_link", { {} } } }, 0))
+      end
+    end)
+    flap(cluster, 3)
+    assert.equal(0, count_on(cluster[3]))
+    assert.equal(cluster[3].name, cluster[1]:run(function() return phub.get_pid("actors", "render").node end))
+  end)
+
   it("leaves the work to most nodes if all links flap", function()
     local cluster <close> = start_actors(nil, 5)
     flap(cluster, 4, { { 1 }, { 2 }, { 3 }, { 4 }, { 5 } })
@@ -148,4 +172,47 @@ describe("a node that keeps dropping out", function()
     for _, node in ipairs(cluster) do working = working + math.min(count_on(node), 1) end
     assert(working >= 3, working)
   end)
+end)
+
+describe("a host that keeps freezing", function()
+  local function freeze(cluster, numbers, ms)
+    for _ = 1, 4 do
+      for _, i in ipairs(numbers) do cluster[i]:pause() end
+      cluster:sleep(ms or 4000)
+      for _, i in ipairs(numbers) do cluster[i]:resume() end
+      cluster:sleep(8000)
+    end
+  end
+
+  local function was_unsteady(node)
+    return node.cluster:log():find(("%%d  %d [^\n]*this node keeps losing"):format(node.number)) ~= nil
+  end
+
+  for name, start in pairs {
+    ["with directories"] = start_actors,
+    ["without a quorum strategy"] = start_hub,
+    ["with leases"] = function() return start_hub(with_leases) end,
+  } do
+    it(name .. " is unsteady", function()
+      local cluster <close> = start()
+      freeze(cluster, { 3 })
+      assert.equal(0, count_on(cluster[3]))
+      assert.is_true(was_unsteady(cluster[3]))
+      assert.is_false(was_unsteady(cluster[1]) or was_unsteady(cluster[2]))
+    end)
+
+    it(name .. " does not make a healthy minority unsteady", function()
+      for _, ms in ipairs { 1700, 4000 } do
+        local cluster <close> = start()
+        freeze(cluster, { 2, 3 }, ms)
+        assert.is_false(was_unsteady(cluster[1]))
+      end
+    end)
+
+    it(name .. " is not unsteady if all nodes freeze together", function()
+      local cluster <close> = start()
+      freeze(cluster, { 1, 2, 3 })
+      assert.not_matches("keeps losing", cluster:log())
+    end)
+  end
 end)

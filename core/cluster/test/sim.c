@@ -92,6 +92,10 @@ static void emit(void *ctx, uint32_t type, uint64_t a, uint64_t b, const void *p
     record(n, type, a, b, name);
     return;
   }
+  if (type == PH_EV_RESUMED) {
+    assert_true(a < b);
+    return;
+  }
   if (type == PH_EV_REPLACED) {
     record(n, type, a, b, "");
     return;

@@ -36,7 +36,7 @@ void ph__children_urge(ph_hub *h) {
 
 void ph__child_has_left(ph_child *c) {
   ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
-  if (!in) return; /* it was stopped */
+  if (!in || in->left) return; /* it was stopped, or has left before and returned */
   in->left = true;
   c->hub->moves.left++;
   c->hub->moves.forced += c->urged;

@@ -126,6 +126,13 @@ typedef struct ph_foreign { /* a node of a cluster that this hub stays out of:
 /* A node with the same storage id as this one: durable/membership/clones.c */
 typedef enum ph_twin { PH_NO_TWIN, PH_TWIN_HAS_COPY, PH_TWIN_HAS_ORIGINAL } ph_twin;
 
+/* Is a member to get children under nodeup_redistribution? See placement/newcomers.h. */
+typedef enum ph_share {
+  PH_SHARE_NONE,
+  PH_SHARE_AWAITED, /* once it is in the ring */
+  PH_SHARE_OWED
+} ph_share;
+
 typedef struct ph_member {
   ph_list all; /* hub->members.all; self is not in it */
   ph_hub *hub;
@@ -154,8 +161,10 @@ typedef struct ph_member {
   ph_list able;         /* ph_able.list: the start functions that it has, or lacks */
   ph_phase phase;
   ph_standing standing;
-  uint64_t seals; /* how often its hub was sealed, as far as is known */
-  double score;   /* how busy it is, 0 to 100: centralized_load_balancer.c */
+  ph_share share;
+  uint64_t resumed_at; /* when its process last went on after a freeze, ns; 0: not known */
+  uint64_t seals;      /* how often its hub was sealed, as far as is known */
+  double score;        /* how busy it is, 0 to 100: centralized_load_balancer.c */
   bool leaving;
   uint64_t drains; /* how often it was drained, and that ended; odd: it is, see drain.c */
   /* see quorum.h; ns */
@@ -200,6 +209,9 @@ static inline bool ph__drained(const ph_member *m) {
 #define PH_STEPPED_ASIDE (UINT64_C(1) << 31)
 static inline bool ph__has_stepped_aside(const ph_member *m) {
   return m->drains & PH_STEPPED_ASIDE;
+}
+static inline bool ph__is_drained_by_user(const ph_member *m) {
+  return ph__drained(m) && !ph__has_stepped_aside(m);
 }
 /* Do the others go on without it? */
 static inline bool ph__left_out(const ph_member *m) {

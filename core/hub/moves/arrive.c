@@ -46,14 +46,16 @@ static void keep_reason(ph_hub *h, const ph_move *m) {
   extra->reason = ph_bytes_ref(m->reason);
 }
 
-/* If the old place leaves, or cannot start the child either, a third node must get its turn. */
+/* If the old place leaves, is drained, or cannot start the child either, a third node must get its
+ * turn. */
 static void pass_over(ph_hub *h, const ph_move *m) {
   ph_child *c = m->child;
   const ph_member *from = ph__move_peer(m);
   const ph_fact *pass = from ? ph__pass_find(c->row, from) : NULL;
   bool fails_there = pass && pass->serial;
   bool fails_leaver = from && from->leaving && m->step == PH_AWAITS_START;
-  if (!m->state || !(fails_there || fails_leaver)) return;
+  bool fails_drain = from && !from->leaving && ph__drained(from) && h->placement.reserve.size > 0;
+  if (!fails_drain && !(m->state && (fails_there || fails_leaver))) return;
   keep_reason(h, m);
   (void)!ph__own_pass(c); /* without memory, the old place asks this one again */
 }

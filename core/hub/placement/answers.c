@@ -45,11 +45,16 @@ static void drop(ph_hub *h, answer *a) {
   ph_free(h->env, a);
 }
 
-void ph__answers_free(ph_hub *h) {
+static void drop_all(ph_hub *h, ph_index *answers) {
   ph_index_iter it = {0};
-  for (answer *a; (a = ph_index_next(&h->placement.answers, &it));) drop(h, a);
-  ph_index_deinit(&h->placement.answers);
-  ph_index_init(&h->placement.answers, h->env);
+  for (answer *a; (a = ph_index_next(answers, &it));) drop(h, a);
+  ph_index_deinit(answers);
+  ph_index_init(answers, h->env);
+}
+
+void ph__answers_free(ph_hub *h) {
+  drop_all(h, &h->placement.answers);
+  drop_all(h, &h->placement.reserve.answers);
 }
 
 static answer *find(ph_hub *h, const ph_row *r) {
@@ -125,6 +130,7 @@ static size_t collect(ph_hub *h, const ph_row *r, ph_ask *asks) {
   size_t n = 0;
   int left = 4 * AT_ONCE;
   add(asks, &n, r);
+  if (h->placement.reserve.is_asked) return n; /* few children need the reserve */
   for (const ph_row *x = h->registry.dirty; x && n < AT_ONCE && left-- > 0; x = x->next_dirty)
     if (needs(h, x)) add(asks, &n, x);
   if (!h->reconcile.scan.at) return n;
@@ -202,7 +208,7 @@ static void ask(ph_hub *h, const ph_row *r) {
 /* Has it come here since this hub last looked at all children? */
 static bool is_fresh(const ph_hub *h, const ph_row *r) {
   const ph_child *c = h->placement.copies == 1 && r->live ? r->child : NULL;
-  return c && c->fresh && holds(h, ph__own_fact(c));
+  return c && c->fresh && !h->placement.reserve.is_asked && holds(h, ph__own_fact(c));
 }
 
 static void doubt(ph_hub *h, const ph_row *r) {
@@ -263,12 +269,12 @@ size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_me
     return put(&h->self, 0, n, max, out);
   }
   if (!stay) return n;
-  for (size_t i = 0; d->on_join && had == 0 && i < n && i < copies; i++)
-    if (out[i] == ph__newcomer(h)) n = put(out[i], had++, n, max, out);
-  const ph_member *newest = had ? out[0] : NULL;
+  for (size_t i = 0; d->on_join && i < n && i < copies; i++)
+    if (ph__is_owed(h, r, out[i])) n = put(out[i], had++, n, max, out);
   for (int waits = 0; waits < 2; waits++) /* those that run it go first */
     for (const ph_fact *f = r->facts; f && had < max; f = f->next)
-      if (holds(h, f) && f->owner != newest && waits == (f->state != PH_FACT_RUNNING))
+      if (holds(h, f) && !ph__is_among(f->owner, had, out) &&
+          waits == (f->state != PH_FACT_RUNNING))
         n = put(f->owner, had++, n, max, out);
   return n;
 }

@@ -27,7 +27,7 @@ size_t ph__homes_by_name(ph_hub *h, const ph_row *r, ph_member *const **out) {
   return n;
 }
 
-static bool is_among(const ph_member *m, size_t n, ph_member *const *of) {
+bool ph__is_among(const ph_member *m, size_t n, ph_member *const *of) {
   for (size_t i = 0; i < n; i++)
     if (of[i] == m) return true;
   return false;
@@ -36,7 +36,7 @@ static bool is_among(const ph_member *m, size_t n, ph_member *const *of) {
 bool ph__is_home(ph_hub *h, const ph_row *r) {
   ph_member *const *home;
   size_t n = ph__homes(h, r, &home);
-  return is_among(&h->self, n, home);
+  return ph__is_among(&h->self, n, home);
 }
 
 static bool holds(const ph_row *r, const ph_member *m) {
@@ -113,7 +113,7 @@ ph_member *ph__copy_target(ph_hub *h, const ph_row *r) {
   size_t n = ph__homes(h, r, &home), before = 0;
   const ph_fact *own = ph__fact_find(r, &h->self);
   for (const ph_fact *f = r->facts; f; f = f->next)
-    before += chooses_first(h, f, own) && !is_among(f->owner, n, home);
+    before += chooses_first(h, f, own) && !ph__is_among(f->owner, n, home);
   for (size_t i = 0; i < n; i++)
     if (!keeps(r, home[i]) && before-- == 0) return home[i];
   return NULL;
@@ -137,12 +137,13 @@ bool ph__copy_goes(ph_hub *h, const ph_row *r) {
   ph_member *const *home;
   size_t n = ph__homes(h, r, &home), run = 0;
   /* A leaver without a successor in its view waits for the one that is joining. */
-  bool goes = (n > 0 || (h->self.leaving && ph__others_stay(h))) && !is_among(&h->self, n, home);
+  bool goes =
+      (n > 0 || (h->self.leaving && ph__others_stay(h))) && !ph__is_among(&h->self, n, home);
   if (goes && awaits_stalled_node(h, r)) return false;
   /* A replica that is on a leaving node, or has no process, does not wait for others to run. */
   if (h->self.leaving || (r->child && !r->child->proc)) return goes;
   for (const ph_fact *f = r->facts; f; f = f->next) {
-    bool before = !is_among(f->owner, n, home) && goes_first(f->owner, &h->self);
+    bool before = !ph__is_among(f->owner, n, home) && goes_first(f->owner, &h->self);
     if (f->owner != &h->self && !before) run += f->state == PH_FACT_RUNNING;
   }
   if (!goes || run + 1 < n) return false;

@@ -3,10 +3,12 @@
  *  - Who is its arbiter? The first node of the ring, whatever the distribution strategy. All starts
  *    and stops of the id go through it.
  *  - Where does its child belong? The distribution strategy puts the nodes into an order. The child
- *    goes to the first of them that can start it.
+ *    goes to the first of them that can start it. If none can, the reserve follows (reserve.h).
  *
  * Both are NULL when there is no node to name: all leave or are partitioned, there is no memory for
  * the ring, or no node has the child's start function. */
+#include <stdlib.h>
+
 #include "hub/internal.h"
 
 void ph__placement_begin(ph_hub *h) {
@@ -14,6 +16,10 @@ void ph__placement_begin(ph_hub *h) {
   h->placement.ring.pool = h->node->rings;
   ph_index_init(&h->placement.answers, h->env);
   h->placement.doubt_at = PH_NEVER;
+  ph_ring_init(&h->placement.reserve.ring, h->env);
+  h->placement.reserve.ring.pool = h->node->rings;
+  ph_index_init(&h->placement.reserve.answers, h->env);
+  h->placement.reserve.retry_at = PH_NEVER;
 }
 
 void ph__placement_end(ph_hub *h) {
@@ -21,6 +27,7 @@ void ph__placement_end(ph_hub *h) {
   ph__able_forget(h, &h->self);
   ph_free(h->env, h->placement.homes);
   ph_ring_deinit(&h->placement.ring);
+  ph_ring_deinit(&h->placement.reserve.ring);
 }
 
 static bool can_run(const ph_hub *h, const ph_member *m) {
@@ -35,13 +42,29 @@ bool ph__others_take_children(const ph_hub *h) {
   return false;
 }
 
+/* True if the member could run children, and is left out of the ring for being drained. */
+static bool is_spared(const ph_hub *h, const ph_member *m) {
+  return can_run(h, m) && ph__drained(m) && h->placement.spares_drained;
+}
+
+/* Only the view counts, so that all nodes come to the same answer. */
+bool ph__may_use_reserve(const ph_hub *h) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED && ph__runs_before(m, PH_RELEASE_0_9)) return false;
+  return h->node->release >= PH_RELEASE_0_9;
+}
+
 void ph__placement_view(ph_hub *h) {
   bool self = can_run(h, &h->self) && !ph__drained(&h->self);
   h->placement.spares_drained = self || ph__others_take_children(h);
+  size_t spared = is_spared(h, &h->self);
+  PH_EACH(const ph_member, m, &h->members.all, all) spared += is_spared(h, m);
+  h->placement.reserve.size = ph__may_use_reserve(h) ? spared : 0;
 }
 
 bool ph__takes_children(const ph_hub *h, const ph_member *m) {
-  return can_run(h, m) && !(ph__drained(m) && h->placement.spares_drained);
+  if (h->placement.reserve.is_asked) return is_spared(h, m);
+  return can_run(h, m) && !is_spared(h, m);
 }
 
 ph_member *ph__runner_named(ph_hub *h, const char *name, size_t n) {
@@ -52,24 +75,40 @@ ph_member *ph__runner_named(ph_hub *h, const char *name, size_t n) {
   return m && ph__drained(m) && can_run(h, m) ? m : NULL;
 }
 
-static int make_ring(ph_hub *h) {
-  size_t n = 0, cap = ph_index_count(&h->members.by_node) + 1;
-  ph_ring_node *nodes = ph_alloc(h->env, cap * sizeof *nodes);
-  ph_member **room = ph_alloc(h->env, 2 * cap * sizeof(ph_member *));
-  if (!nodes || !room) {
-    ph_free(h->env, nodes);
-    ph_free(h->env, room);
-    return PH_ENOMEM;
-  }
-  if (ph__takes_children(h, &h->self)) nodes[n++] = (ph_ring_node){h->self.node->name, &h->self};
+/* `nodes` has room for all members. */
+static int fill_ring(ph_hub *h, ph_ring *ring, ph_ring_node *nodes,
+                     bool (*is_in)(const ph_hub *h, const ph_member *m)) {
+  size_t n = 0;
+  if (is_in(h, &h->self)) nodes[n++] = (ph_ring_node){h->self.node->name, &h->self};
   PH_EACH(ph_member, m, &h->members.all, all)
-    if (ph__takes_children(h, m)) nodes[n++] = (ph_ring_node){m->node->name, m};
-  int err = ph_ring_set(&h->placement.ring, nodes, n);
+    if (is_in(h, m)) nodes[n++] = (ph_ring_node){m->node->name, m};
+  return ph_ring_set(ring, nodes, n);
+}
+
+static int by_age(const void *a, const void *b) {
+  const ph_member *x = *(ph_member *const *)a, *y = *(ph_member *const *)b;
+  if (x->since != y->since) return x->since < y->since ? -1 : 1;
+  return ph__by_name(a, b);
+}
+
+static int make_rings(ph_hub *h) {
+  enum { LISTS = 4 };
+  ph_placement *p = &h->placement;
+  size_t cap = ph_index_count(&h->members.by_node) + 1;
+  ph_ring_node *nodes = ph_alloc(h->env, cap * sizeof *nodes);
+  ph_member **room = ph_alloc(h->env, LISTS * cap * sizeof(ph_member *));
+  int err = nodes && room ? fill_ring(h, &p->ring, nodes, ph__takes_children) : PH_ENOMEM;
+  if (!err && p->reserve.size) err = fill_ring(h, &p->reserve.ring, nodes, is_spared);
+  if (err || !p->reserve.size) ph_ring_deinit(&p->reserve.ring);
   ph_free(h->env, nodes);
-  ph_free(h->env, err ? room : h->placement.homes);
+  ph_free(h->env, err ? room : p->homes);
   if (err) return err;
-  h->placement.homes = room;
-  h->placement.order = room + cap;
+  p->homes = room;
+  p->order = room + cap;
+  p->reserve.order = room + 2 * cap;
+  p->by_age = room + 3 * cap;
+  for (size_t i = 0; i < p->ring.node_count; i++) p->by_age[i] = p->ring.nodes[i].user;
+  qsort(p->by_age, p->ring.node_count, sizeof(ph_member *), by_age);
   return 0;
 }
 
@@ -78,7 +117,7 @@ static int make_ring(ph_hub *h) {
 bool ph__ring_ready(ph_hub *h) {
   if (!h->placement.ring_due) return !h->placement.ring_stale;
   h->placement.ring_due = false;
-  h->placement.ring_stale = make_ring(h) != 0;
+  h->placement.ring_stale = make_rings(h) != 0;
   if (!h->placement.ring_stale) return true;
   ph_ring_deinit(&h->placement.ring);
   ph__oom(h);
@@ -86,38 +125,9 @@ bool ph__ring_ready(ph_hub *h) {
 }
 
 ph_member *ph__arbiter_of(ph_hub *h, uint64_t hash) {
-  return ph__ring_ready(h) ? ph_ring_first(&h->placement.ring, hash) : NULL;
-}
-
-static ph_member *newest(const ph_hub *h) {
-  const ph_ring *ring = &h->placement.ring;
-  ph_member *last = ring->node_count ? ring->nodes[0].user : NULL;
-  for (size_t i = 1; i < ring->node_count; i++) {
-    ph_member *m = ring->nodes[i].user;
-    if (m->since >= last->since) last = m;
-  }
-  return last;
-}
-
-ph_member *ph__newcomer(const ph_hub *h) {
-  return h->placement.joined == h->view.hash ? newest(h) : NULL;
-}
-
-/* Old nodes see a node that is younger than all before, and that node sees older ones. So all of
- * them find the same, and neither a node that leaves nor the end of a cut counts. */
-void ph__newcomer_look(ph_hub *h) {
-  uint64_t first = h->placement.first_since, last = h->placement.last_since;
-  for (size_t i = 0; i < h->placement.ring.node_count; i++) {
-    uint64_t since = ((const ph_member *)h->placement.ring.nodes[i].user)->since;
-    if (since > last) last = since;
-    if (since < first || !first) first = since;
-  }
-  if (first != h->placement.first_since || last != h->placement.last_since)
-    h->placement.joined = h->view.hash;
-  else if (h->placement.joined != h->view.hash)
-    h->placement.joined = 0; /* after a cut the view may be the same as before */
-  h->placement.first_since = first;
-  h->placement.last_since = last;
+  const ph_placement *p = &h->placement;
+  if (!ph__ring_ready(h)) return NULL;
+  return ph_ring_first(p->reserve.is_asked ? &p->reserve.ring : &p->ring, hash);
 }
 
 /* After a cut there may be two: the one that stays, by the order of ph__other_stays */
@@ -178,11 +188,28 @@ static size_t choose(const ph_row *r, size_t n, ph_member *const *from, size_t m
   return count;
 }
 
+static bool runs_in_ring(const ph_hub *h, const ph_row *r) {
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->state == PH_FACT_RUNNING && ph__takes_children(h, f->owner)) return true;
+  return false;
+}
+
+/* True if each of the n nodes in the strategy's order lacks the child's code or has failed it. */
+static bool needs_reserve(const ph_hub *h, const ph_row *r, size_t n) {
+  const ph_placement *p = &h->placement;
+  if (p->reserve.ring.node_count == 0 || p->reserve.is_asked) return false;
+  for (size_t i = 0; i < n; i++)
+    if (!ph__lacks(p->order[i], r->live->spec->entry) && !passes(r, p->order[i])) return false;
+  return n > 0 || !runs_in_ring(h, r);
+}
+
 size_t ph__homes_of(ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
-  size_t n = order(h, r, max, out), all = h->placement.ring.node_count;
-  bool plain = !r->live || (!r->passes && !r->live->spec->entry->lacking);
-  if (n == 0 || plain) return n;
-  return choose(r, order(h, r, all, h->placement.order), h->placement.order, max, out);
+  size_t n = order(h, r, max, out);
+  if (!r->live || max == 0) return n;
+  if (n > 0 && !r->passes && !r->live->spec->entry->lacking) return n;
+  if (n > 0) n = order(h, r, h->placement.ring.node_count, h->placement.order);
+  if (needs_reserve(h, r, n)) n = ph__reserve_append(h, r, n);
+  return choose(r, n, h->placement.order, max, out);
 }
 
 ph_member *ph__home_of(ph_hub *h, const ph_row *r) {
@@ -205,7 +232,8 @@ bool ph__has_stalled_home(const ph_hub *h, const ph_row *r) {
   if (!r->live) return false;
   PH_EACH(const ph_member, m, &h->members.all, all) {
     bool is_stalled = m->phase == PH_INCLUDED && ph__left_out(m);
-    bool takes_none = m->leaving || ph__partitioned(m) || ph__drained(m);
+    bool is_shunned = ph__drained(m) && !ph__may_use_reserve(h);
+    bool takes_none = m->leaving || ph__partitioned(m) || is_shunned;
     if (is_stalled && !takes_none && !ph__lacks(m, r->live->spec->entry)) return true;
   }
   return false;

@@ -7,11 +7,14 @@
  *
  * home.c: arbiters and homes. answers.c: keeps the answers of strategies that are costly to ask.
  * copies.c: children with several instances, each on a node of its own. able.h: which nodes have
- * which start functions. lookup.c: where children run now, for those who read the registry. */
+ * which start functions. reserve.h: drained nodes as a last resort. newcomers.h: the shares of
+ * joining nodes. lookup.c: where children run now, for those who read the registry. */
 #ifndef PH_HUB_PLACEMENT_H
 #define PH_HUB_PLACEMENT_H
 
 #include "hub/members/members.h"
+#include "hub/placement/newcomers.h"
+#include "hub/placement/reserve.h"
 
 typedef struct ph_placement {
   ph_ring ring;               /* of the nodes where children may run; `user` is a ph_member */
@@ -19,11 +22,12 @@ typedef struct ph_placement {
   bool ring_stale;            /* could not be made anew for lack of memory */
   ph_member **homes, **order; /* room for all nodes of the ring, for the last answer about a child:
                                  where it belongs, and what the distribution strategy has said */
-  bool spares_drained;        /* some members are not drained, and run all children */
-  size_t copies;              /* instances that each child is to have; SIZE_MAX: one on each node */
+  ph_member **by_age;         /* the nodes of the ring, first the one whose hub has run longest */
+  bool spares_drained; /* some members are not drained, so the drained ones are not in the ring */
+  size_t copies;       /* instances that each child is to have; SIZE_MAX: one on each node */
 
-  /* who has joined last: see ph__newcomer */
-  uint64_t joined, first_since, last_since;
+  ph_reserve reserve;
+  ph_newcomers newcomers;
 
   /* answers.c */
   ph_index answers;      /* where the children belong that the strategy was asked about, ... */
@@ -40,14 +44,12 @@ void ph__placement_end(ph_hub *h);
 /* The view has changed, of which ph__takes_children knows that some members are not drained. */
 void ph__placement_view(ph_hub *h);
 bool ph__others_take_children(const ph_hub *h); /* Is there another one that is not drained? */
-/* May children run there, as far as the view goes? On a drained node only if all are drained. */
+/* True if the member is in the ring. A drained one is there only if all are drained. */
 bool ph__takes_children(const ph_hub *h, const ph_member *m);
+bool ph__may_use_reserve(const ph_hub *h); /* False while the view has a node of 0.8.0. */
 /* The member with that name, if it can run children, even though it is drained. Otherwise NULL. */
 ph_member *ph__runner_named(ph_hub *h, const char *name, size_t n);
 bool ph__ring_ready(ph_hub *h); /* false: there is no memory for the ring of this view */
-/* The node that has joined last. NULL: that was in an earlier view. */
-ph_member *ph__newcomer(const ph_hub *h);
-void ph__newcomer_look(ph_hub *h); /* the view is agreed on */
 ph_member *ph__arbiter_of(ph_hub *h, uint64_t hash);
 /* The node that has the child: one that runs it before one where it waits. Another start's instance
  * is about to end. NULL: none. */
@@ -83,6 +85,7 @@ void ph__copies_ask(ph_hub *h); /* how many there are to be */
  * or nodes. The array is good until the next call. */
 size_t ph__homes(ph_hub *h, const ph_row *r, ph_member *const **out);
 size_t ph__homes_by_name(ph_hub *h, const ph_row *r, ph_member *const **out); /* sorted */
+bool ph__is_among(const ph_member *m, size_t n, ph_member *const *of);
 bool ph__is_home(ph_hub *h, const ph_row *r);   /* True if this node is among them. */
 bool ph__copy_due(ph_hub *h, const ph_row *r);  /* Is an instance to start here, where none is? */
 bool ph__copy_goes(ph_hub *h, const ph_row *r); /* Is the one that is here to move now? */

@@ -172,6 +172,7 @@ static void check_pass(ph_hub *h, ph_row *r) {
   ph_fact *f = ph__pass_find(r, &h->self);
   if (!f) return;
   if (f->since) ph__pin_look(h, r);
+  ph__reserve_look(h, f);
   for (const ph_fact *x = r->facts; x; x = x->next)
     if (x->owner != &h->self && x->state == PH_FACT_RUNNING) f->ran = false;
   if (!ph__intent_find(r, f->num))
@@ -296,6 +297,15 @@ static bool has_room_for_deferred(const ph_hub *h) {
   return h->moves.batches.has_deferred && !h->reconcile.scan.at && !ph__batch_is_full(h);
 }
 
+/* True if all children were checked in this view, and none is starting or moving. */
+static bool is_idle(const ph_hub *h) {
+  bool has_checked_all = h->view.agreed && !h->reconcile.all_due && !h->reconcile.scan.at;
+  bool is_starting = h->children.starting > 0 || !ph_list_empty(&h->children.queue);
+  bool is_moving = h->moves.count > 0 || !ph_list_empty(&h->moves.all);
+  return has_checked_all && !h->registry.dirty && !is_starting && !is_moving &&
+         !h->moves.batches.has_deferred;
+}
+
 bool ph__place_slice(ph_hub *h) {
   bool more = ph__answers_look(h);
   if (has_room_for_deferred(h)) h->reconcile.all_due = true;
@@ -304,6 +314,8 @@ bool ph__place_slice(ph_hub *h) {
   if (h->placement.copies > 1 && h->view.agreed && look_for_lacks(h)) more = true;
   look_at_dirty(h);
   if (scan(h) || (h->view.agreed && has_room_for_deferred(h))) more = true;
+  if (h->placement.newcomers.sharing == PH_SHARING_ON && !more && is_idle(h))
+    ph__newcomers_served(h);
   if (!h->registry.dirty) return more;
   return more || has_urgent_row(h) || !ph__is_class_paused(h, PH_JOB_REPAIR);
 }

@@ -260,18 +260,12 @@ static ph_member *holder(ph_hub *h, const ph_row *r) {
   return to && ph__takes_children(h, to) ? to : NULL;
 }
 
-/* Has its place been chosen in this view? */
-static bool is_placed(const ph_hub *h, const ph_row *r, const ph_member *has) {
-  if (!has) return !r->live || r->live->fresh;
-  return has != &h->self || r->child->placed == (uint32_t)h->view.hash;
-}
-
-/* With nodeup_redistribution a node that joins gets its share of the children that are there. */
+/* With nodeup_redistribution a node that joins gets its share of the children that are there. A
+ * holder lets such a child go, and the arbiter then places it by the same rule. */
 static ph_member *newcomer_for(ph_hub *h, const ph_row *r, const ph_member *has) {
-  ph_member *m = is_placed(h, r, has) ? NULL : ph__newcomer(h);
-  if (!m) return NULL;
-  uint64_t x = ph_hash64(r->hash ^ ph_ring_hash(m->node->name, m->node->name_len));
-  return x % h->placement.ring.node_count == 0 ? m : NULL;
+  if (!has) return r->live && !r->live->fresh ? ph__share_owner(h, r) : NULL;
+  ph_member *owner = has == &h->self ? ph__share_owner(h, r) : NULL;
+  return owner && ph__is_owed(h, r, owner) ? owner : NULL;
 }
 
 static size_t place(void *self, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {

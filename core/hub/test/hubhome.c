@@ -1,6 +1,7 @@
 /* Where each child belongs, worked out apart from the core: of all nodes that run the hub and have
  * the start function, the one with the first point at or after that of the id, or of its mirror
- * image, if the hub that has run longest was given that strategy. */
+ * image, if the hub that has run longest was given that strategy. Drained nodes count for a child
+ * only if no other node has its start function, and then a child stays on the one that runs it. */
 #include <xxhash.h>
 
 #include "hubsim.h"
@@ -41,8 +42,23 @@ static bool is_one_of(int i, const int *of, int n) {
   return n > 0;
 }
 
+static bool is_member(const hs_node *n) {
+  return n->up && n->hub && !n->hub->self.leaving && !ph__observes(n->hub);
+}
+
+static bool has_function(const hs_node *n, char kind) {
+  return !kind || !(n->lacks & HS_KIND(kind));
+}
+
+bool hs_may_run(const hs *s, const hs_node *n, char kind) {
+  if (!is_member(n) || !has_function(n, kind)) return false;
+  for (int i = 0; i < s->count && !hs_takes_children(s, n); i++)
+    if (hs_takes_children(s, &s->n[i]) && has_function(&s->n[i], kind)) return false;
+  return true;
+}
+
 bool hs_takes_children(const hs *s, const hs_node *n) {
-  bool member = n->up && n->hub && !n->hub->self.leaving && !ph__observes(n->hub);
+  bool member = is_member(n);
   if (!member || !ph__drained(&n->hub->self)) return member;
   for (int i = 0; i < s->count; i++)
     if (!(s->n[i].hub && ph__drained(&s->n[i].hub->self)) && hs_takes_children(s, &s->n[i]))
@@ -56,9 +72,7 @@ static int nearest(hs *s, uint64_t at, char kind, const int *taken, int n_taken)
   int best = -1;
   for (int i = 0; i < s->count; i++) {
     hs_node *n = &s->n[i];
-    if (!hs_takes_children(s, n)) continue;
-    if (is_one_of(i, taken, n_taken)) continue;
-    if (kind && n->lacks & HS_KIND(kind)) continue;
+    if (!hs_may_run(s, n, kind) || is_one_of(i, taken, n_taken)) continue;
     uint64_t d = distance(n, at);
     if (best >= 0 && (d > least || (d == least && strcmp(n->name, s->n[best].name) > 0))) continue;
     best = i;
@@ -101,8 +115,14 @@ static int chosen(const hs *s, const char *id, size_t len) {
 }
 
 int hs_homes(hs *s, const char *id, size_t len, char kind, int max, int *out) {
-  int n = 0, by_choice = chosen(s, id, len);
+  int n = 0, undrained = 0, by_choice = chosen(s, id, len);
   if (by_choice >= 0) out[n++] = by_choice;
+  for (int i = 0; i < s->count; i++) undrained += hs_takes_children(s, &s->n[i]);
+  if (max > undrained) max = undrained;
+  for (int i = 0; i < s->count && n < max; i++) {
+    bool is_last_resort = !hs_takes_children(s, &s->n[i]) && hs_may_run(s, &s->n[i], kind);
+    if (is_last_resort && s->live[i][hs_id_of(id, len)]) out[n++] = i;
+  }
   while (n < max && (out[n] = nearest(s, point_of(s, id, len), kind, out, n)) >= 0) n++;
   return n;
 }

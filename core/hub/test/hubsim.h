@@ -201,6 +201,8 @@ int hs_home(hs *s, const char *id, size_t len, char kind);
 int hs_homes(hs *s, const char *id, size_t len, char kind, int max, int *out);
 int hs_live_on(const hs *s, int node, int children); /* so many of the first `children` run there */
 bool hs_takes_children(const hs *s, const hs_node *n); /* drained: only if all are */
+/* True if the node has that start function, and is undrained or no undrained node has it. */
+bool hs_may_run(const hs *s, const hs_node *n, char kind);
 void hs_mark(hs *s);
 
 void hs_ms(hs *s, uint64_t ms);

@@ -23,7 +23,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_bool(&b, false); /* it has handed nothing on */
     ph_w_bool(&b, ph__will_return(h));
   } else {
-    ph__head(h, &b, PH_H_HELLO, 15 + PH_UPTIME_FIELDS);
+    ph__head(h, &b, PH_H_HELLO, 15 + PH_UPTIME_FIELDS + PH_FREEZE_FIELDS);
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
     ph_w_cstr(&b, "");
     ph_w_uint(&b, h->started);
@@ -40,6 +40,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_bool(&b, h->cfg.waives_leases);
     ph_w_uint(&b, ph_hub_oldest_admitted(h));
     ph__uptime_write(h, &b);
+    ph__freeze_write(h, &b);
   }
   if (ph__send(h, m, &b)) ph__oom(h);
 }
@@ -73,6 +74,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   if (known) h->members.hellos--;
   if (m->phase == PH_OBSERVES) h->members.observers--;
   if (was) ph__event_gone(h, m);
+  if (was) ph__newcomers_parted(h, m);
   if (was) h->quorum.left_at = m->leaving ? ph_now(h->env) : 0;
   m->phase = PH_UNKNOWN;
   m->standing = PH_AWAKE;
@@ -163,9 +165,18 @@ void ph__node_reset(ph_hub *h, ph_nodeent *n) {
     return;
   }
   m->gap = true;
+  ph__dropouts_link_reset(h, m);
   ph__await_ranges(m);
   if (ph__runs_hub(m)) ph__mail_pin(h);
   ph__meet_again(h, m);
+}
+
+/* A freeze that is too short to break a link may still have cost the members their leases. */
+void ph__node_resumed(ph_hub *h, uint64_t frozen_at, uint64_t resumed_at) {
+  ph__dropouts_resumed(h, frozen_at, resumed_at);
+  if (!ph__uses_leases(h)) return;
+  PH_EACH(ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED) hello(h, m, false);
 }
 
 void ph__greet(ph_hub *h) {
@@ -238,8 +249,6 @@ static void counts_as_younger(ph_hub *h, const ph_member *than, uint64_t their_a
   bool ahead = h->members.others == 0 && h->self.since > since + AHEAD_MS;
   if (own + their_age / 1000 >= their_age || (h->self.since > than->since && !ahead)) return;
   h->self.since = since;
-  if (ahead)
-    h->placement.first_since = h->placement.last_since = 0; /* who was new went by the wrong time */
   PH_EACH(ph_member, m, &h->members.all, all) hello(h, m, false);
   ph__view_changed(h);
 }
@@ -290,6 +299,13 @@ static uint64_t read_additions(ph_member *m, ph_reader *r) {
   return ph__runs_before(m, PH_RELEASE_OLDEST) || ph_r_uint(r, &required) ? 0 : required;
 }
 
+/* `r` is at the fields of members/uptime.h. */
+static void read_freeze(ph_hub *h, ph_member *m, ph_reader r) {
+  for (int i = 0; i < PH_UPTIME_FIELDS; i++)
+    if (ph_r_skip(&r)) return;
+  ph__freeze_read(h, m, &r);
+}
+
 int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t started, since, their_age, seals;
   const uint8_t *data;
@@ -323,6 +339,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   m->kept_out = false;
   ph__refuse_before(h, required_release);
   if (observes) m->will_return = false;
+  read_freeze(h, m, additions);
   if (!observes) (void)!ph__uptime_merge(h, &additions);     /* the next probe brings it too */
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;

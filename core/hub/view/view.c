@@ -99,7 +99,8 @@ void ph__view_check(ph_hub *h) {
   ph__kick(h);
   if (!agreed) return; /* the next turn looks who holds that up: seal.c */
   note_returns(h);
-  ph__newcomer_look(h);
+  ph__newcomers_agreed(h);
+  ph__reserve_look_at_all(h);
   tell_distribution(h);
   ph__pacing_yield(h);
   ph__durable_view(h);
@@ -151,6 +152,7 @@ int ph__let_in(ph_hub *h, ph_member *m) {
   if (err) return err;
   m->phase = PH_INCLUDED;
   ph__dropouts_met(h, m);
+  ph__newcomers_met(h, m);
   ph__event_joined(h, m);
   return 0;
 }
@@ -247,11 +249,16 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
   if (m->phase == PH_OBSERVES && !ph__observes(h)) observer_sees(h, m, view);
   m->view = view;
   m->rule = rule;
-  if (leaving && !m->leaving && m->phase == PH_INCLUDED) ph__event_goes(h, m);
+  if (leaving && !m->leaving && m->phase == PH_INCLUDED) {
+    ph__event_goes(h, m);
+    ph__newcomers_cancel(h);
+  }
+  bool was_drained = ph__is_drained_by_user(m);
   if (leaving != m->leaving || drains != m->drains || partitions != m->partitions) {
     m->leaving = leaving;
     m->drains = drains;
     m->partitions = partitions;
+    if (ph__is_drained_by_user(m) && !was_drained) ph__reserve_drained(h, m);
     ph__acks_lost(h, m); /* another one's word is better */
     if (m->phase == PH_INCLUDED) ph__view_changed(h);
   }

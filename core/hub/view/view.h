@@ -58,6 +58,7 @@ void ph__node_up(ph_hub *h, ph_nodeent *n);
 /* leased_until: see quorum.h. has_ended: it has left, or its address refuses connections. */
 void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until, bool has_ended);
 void ph__node_reset(ph_hub *h, ph_nodeent *n); /* its link was made anew: frames may be lost */
+void ph__node_resumed(ph_hub *h, uint64_t frozen_at, uint64_t resumed_at); /* this one; ns */
 void ph__meet_again(ph_hub *h, ph_member *m);
 void ph__meeting_begins(ph_hub *h, ph_member *m); /* it runs the hub */
 int ph__keep_strategies(ph_hub *h, ph_member *m, const uint8_t *p, size_t n) PH_MUST_CHECK;

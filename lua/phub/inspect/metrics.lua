@@ -32,6 +32,7 @@ local metrics = {}
 ---@field quorum_lack? { needed: integer, present: integer }  while too few nodes are in view for a quorum
 ---@field drained_nodes string[]
 ---@field drained boolean
+---@field kept? { count: integer, example: string }  the children that this node has although it is drained
 ---@field keeps_losing? string  what this node loses, while it takes no children because it keeps dropping out
 ---@field partitioned boolean
 ---@field storage_failing boolean

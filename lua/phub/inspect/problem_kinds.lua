@@ -365,6 +365,17 @@ return {
     end,
   },
   {
+    name = "kept_children", severity = "warning", allows_stop = true,
+    advice = "Do not switch this node off yet. `phub why ID` shows why the other nodes cannot run a child.",
+    find = function(facts, report)
+      local kept = facts.kept
+      if not kept then return end
+      local text = "is drained, but keeps %s that no other node can run, including %s"
+      report { text = text:format(counted(kept.count, "child", "children"), kept.example), count = kept.count,
+        child = kept.example }
+    end,
+  },
+  {
     name = "waiting_children", severity = "warning", is_shared = true, allows_stop = true,
     advice = "`phub ps` lists the children, and `phub why ID` gives the reason.",
     find = function(facts, report)

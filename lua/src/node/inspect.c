@@ -192,6 +192,17 @@ static void set_quorum_lack(lua_State *L, ph_hub *h) {
   lua_setfield(L, -2, "quorum_lack");
 }
 
+static void set_kept(lua_State *L, ph_hub *h) {
+  ph_key example;
+  size_t count = ph_hub_kept(h, &example);
+  if (count == 0) return;
+  lua_createtable(L, 0, 2);
+  lua_pushlstring(L, example.p, example.n);
+  lua_setfield(L, -2, "example");
+  set(L, "count", count);
+  lua_setfield(L, -2, "kept");
+}
+
 static void set_zones(lua_State *L, ph_hub *h) {
   ph_zone_stats z;
   if (!ph_hub_zone_stats(h, &z)) return;
@@ -223,6 +234,7 @@ static int push_hub_stats(lua_State *L) {
   set_members(L, h, ctx->sys->nodes[PH_SELF]);
   set_cluster(L, h);
   set_quorum_lack(L, h);
+  set_kept(L, h);
   set_zones(L, h);
   set_stats(L, ph_hub_stats_of(h));
   return 1;

@@ -281,6 +281,18 @@ static const char *copies_wrong(const sim *s, const ph_row *r, const sim_num *x)
   return run == (int)s->w->runs[id] ? NULL : "runs elsewhere, too";
 }
 
+/* A child is on a drained node only while each undrained one lacks its code, or has failed it. */
+static bool shuns_undrained_node(const sim *s, const ph_row *r, int host) {
+  if (host < 0 || hs_takes_children(s->w, &s->w->n[host]) || s->guided) return false;
+  for (int i = 0; i < s->w->count; i++) {
+    const hs_node *n = &s->w->n[i];
+    if (!hs_takes_children(s->w, n) || !hs_may_run(s->w, n, r->live->spec->function[0])) continue;
+    const ph_row *there = ph_hub_find(n->hub, r->id, r->id_len);
+    if (!there || !ph__pass_find(there, &n->hub->self)) return true;
+  }
+  return false;
+}
+
 /* why this row is not as it must be; NULL: it is */
 static const char *row_wrong(sim *s, const hs_node *n, const ph_row *r) {
   const hs *w = s->w;
@@ -299,6 +311,7 @@ static const char *row_wrong(sim *s, const hs_node *n, const ph_row *r) {
   int host = hs_node_at(s->w, at->name, at->incarnation);
   bool belongs = r->passes ? f->owner == ph__home_of(h, r) : sim_belongs(s, r, x, host);
   if (!belongs && !may_stay(s, x)) return "is not where it belongs";
+  if (shuns_undrained_node(s, r, host) && !may_stay(s, x)) return "is on a drained node";
   if (!ph_number_eq(f->num, r->live->num)) return "is held by another start";
   if (f->state != PH_FACT_RUNNING)
     return !x || !waits_rightly(x, f) ? "does not run" : w->runs[id] ? "runs and waits" : NULL;

@@ -29,10 +29,9 @@ static void drain(sim *s, int node) {
     sim_count(s, "a node is drained");
 }
 
-/* Children that no other node can run are kept, and the histories do not know where those are. */
 void sim_drain(sim *s) {
   int node = sim_some(s);
-  if (node < 0 || !sim_member(s, node) || s->guided || s->weather & SIM_LACKS) return;
+  if (node < 0 || !sim_member(s, node) || s->guided) return;
   ph_hub *h = sim_hub(s, node);
   if (ph__drained(&h->self)) {
     TELL(s, node, "is drained no longer");

@@ -26,7 +26,7 @@ static int host_of(const sim *s, const char *name, char kind) {
   for (int i = 0; i < s->w->count; i++) {
     const ph_hub *h = sim_hub(s, i);
     if (h && strcmp(s->w->n[i].name, name) == 0)
-      return !hs_takes_children(s->w, &s->w->n[i]) || s->w->n[i].lacks & HS_KIND(kind) ? -1 : i;
+      return hs_may_run(s->w, &s->w->n[i], kind) ? i : -1;
   }
   return -1;
 }

@@ -40,6 +40,8 @@ const sim_profile sim_profiles[] = {
      .reaches = {"a hub without children comes"}},
     {"drains", "drains and moves on demand", USUAL | SIM_DRAINS, .share = 15,
      .reaches = {"a node is drained", "a child is moved to a chosen node"}},
+    {"reserve", "drains while nodes lack modules", USUAL | SIM_DRAINS | SIM_LACKS, .share = 10,
+     .reaches = {"a node is drained", "a child that cannot be started is passed over"}},
     {"durable", "durable children", SIM_ALL | SIM_DURABLE, .faults = 50, .share = 50,
      .reaches = {SIM_LOSS_CHECKED, SIM_DROPPED, FENCED,
                  "a state from the other side of a cut is merged"}},

@@ -146,8 +146,7 @@ static const char *homeless_wrong(sim *s, int asked, const ph_row *r, int id, bo
     if (!rests && !keeps_up(s, i)) return NULL;
     if (!shares_view(s, asked, i) || !sim_member(s, i)) continue;
     others += i != asked;
-    if (!hs_takes_children(s->w, &s->w->n[i]) || ph_hub_partitioned(sim_hub(s, i)) ||
-        !is_named(s, x, i))
+    if (sim_hub(s, i)->self.leaving || ph_hub_partitioned(sim_hub(s, i)) || !is_named(s, x, i))
       continue;
     places++;
     able += !(s->w->n[i].lacks & HS_KIND(r->live->spec->function[0]));

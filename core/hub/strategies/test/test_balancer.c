@@ -101,6 +101,22 @@ static void children_of_a_leaver_start_once(void **state) {
   hs_free(s);
 }
 
+/* The joins come together, or while the children of earlier ones are still moving. */
+static void each_of_several_newcomers_gets_its_share(void **state) {
+  (void)state;
+  for (uint64_t pause = 0; pause <= 300; pause += 60)
+    for (size_t i = 0; i < 3; i++) {
+      hs *s = world(SHARES, migrations[i], 1, KIDS, "slow");
+      for (int joins = 0; joins < 4; joins++) {
+        hs_add(s);
+        if (pause) hs_ms(s, pause);
+      }
+      rest(s, KIDS);
+      for (int node = 0; node < 5; node++) assert_in_range(on(s, node), KIDS / 8, KIDS * 3 / 10);
+      hs_free(s);
+    }
+}
+
 static void a_newcomer_without_their_module_moves_no_children(void **state) {
   (void)state;
   hs *s = world(SHARES, NULL, 4, KIDS, "ok");
@@ -242,6 +258,7 @@ int main(void) {
       cmocka_unit_test(a_restart_moves_the_children_of_one_node_and_its_share),
       cmocka_unit_test(children_that_were_to_move_stay_after_a_leave),
       cmocka_unit_test(children_of_a_leaver_start_once),
+      cmocka_unit_test(each_of_several_newcomers_gets_its_share),
       cmocka_unit_test(a_newcomer_without_their_module_moves_no_children),
       cmocka_unit_test(the_newest_node_gets_fewer_children_if_it_is_busy),
       cmocka_unit_test(a_busy_node_that_returns_does_not_count_as_idle),
