@@ -26,6 +26,7 @@ VALGRIND ?=
 .PHONY: test test-all durations ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
 DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year% plain,run cmocka test) \
+  $(call needed_by,otp,run otp) \
   $(call needed_by,objects fuzz% sim% shapes pairs,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
@@ -326,6 +327,12 @@ pairs: $(call test_bin,core/hub/children/test/test_pairs.c)
 	@echo "seed $(SEED)"
 	@ALL_PAIRS=$(SEED) $<
 	@PHUB_SPEC_SEED=$(SEED) SAMPLE=$(SAMPLE) $<
+
+# Random scenarios of processes, servers and supervisors, on phub and on Erlang/OTP (spec/otp/comparison).
+.PHONY: otp
+otp: all
+	@echo "seeds from $(SEED)"
+	@$(IN_TREE) $(LUA) spec/otp/comparison/run.lua $(SEED) $(SEEDS)
 
 # Generated lives of an application, on simulated nodes (spec/year).
 .PHONY: year year-breakages
