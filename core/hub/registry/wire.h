@@ -74,7 +74,7 @@ enum {
   PH_H_SEALED = 105,  /* the answerer's seals, the asker's when it asked */
   PH_H_WAITS = 106,   /* a number: an observer does, and a member stands still */
   PH_H_STATE = 107,   /* only in storages of format 1: see durable/store/format_1.c */
-  PH_H_PIN = 108,     /* token, child id, on: the receiver is to have the child, or no longer */
+  PH_H_PIN = 108,     /* see `order` in children/pin.c */
   PH_H_PINNED = 109,  /* token, 0 or the error's number, bin(reason): it runs there, or cannot */
   PH_H_INQUIRY =
       110, /* name, incarnation and seals of a node that stands still: what does it run? */

@@ -24,13 +24,17 @@ static bool is_done(hs *s, void *x) {
 }
 
 /* node `by` asks for it; to -1: the strategy is to choose again */
-static void begin(hs *s, int by, int id, int to, pin *x) {
+static void begin_within(hs *s, int by, int id, int to, uint64_t ms, pin *x) {
   char text[16];
   const char *name = to < 0 ? "" : s->n[to].name;
   *x = (pin){.p.done = on_done};
   assert_int_equal(ph_hub_pin(s->n[by].hub, text, (size_t)snprintf(text, sizeof text, "c%d", id),
-                              name, strlen(name), ph_due(&s->n[by].env, TIME), &x->p),
+                              name, strlen(name), ph_due(&s->n[by].env, ms), &x->p),
                    0);
+}
+
+static void begin(hs *s, int by, int id, int to, pin *x) {
+  begin_within(s, by, id, to, TIME, x);
 }
 
 static int give(hs *s, int by, int id, int to) {
@@ -174,6 +178,114 @@ static void an_error_leaves_the_child_where_it_was(void **state) {
   hs_free(s);
 }
 
+/* ---- A request that fails undoes what it has done, and nothing else */
+
+enum { NODES = 4, NOWHERE = -1 };
+
+static const char *const distributions[] = {"consistent_hashing", "centralized_load_balancer"};
+static const char *const migrations[] = {"cold_swap", "cold_swap handover=true",
+                                         "hot_swap handover=true"};
+
+static hs *world_of_one_child(uint64_t seed) {
+  hs *s = hs_new(seed);
+  hs_strategy(s, PH_DISTRIBUTION, distributions[seed % 2]);
+  hs_strategy(s, PH_MIGRATION, migrations[seed / 2 % 3]);
+  hs_form(s, NODES - 1);
+  hs_start_all(s, 0, 0, 1, "ok");
+  hs_add(
+      s); /* so that the balancer would now choose another node than the one that has the child */
+  hs_ms(s, TIME);
+  return s;
+}
+
+static int node_of_child(const hs *s) {
+  for (int i = 0; i < NODES; i++)
+    if (s->live[i][0]) return i;
+  return NOWHERE;
+}
+
+static void expect_place(hs *s, int node, int pinned) {
+  hs_ms(s, 2 * TIME);
+  assert_int_equal(node_of_child(s), node);
+  for (int i = 0; i < NODES; i++) {
+    ph_hub *h = s->n[i].hub;
+    const ph_row *r = h ? ph_hub_find(h, "c0", 2) : NULL;
+    assert_int_equal(r && ph__pinned(r, &h->self), i == pinned);
+  }
+}
+
+/* Returns the node to which the child is pinned. */
+static int maybe_pin(hs *s, bool pins) {
+  int node = (node_of_child(s) + 1) % NODES;
+  if (pins) assert_int_equal(give(s, 0, 0, node), 0);
+  hs_ms(s, 1000);
+  return pins ? node : NOWHERE;
+}
+
+static void a_failed_start_brings_the_child_back(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 24; seed++) {
+    hs *s = world_of_one_child(seed);
+    int pinned = maybe_pin(s, seed / 6 % 2), before = node_of_child(s), to = (before + 1) % NODES;
+    s->n[to].refuses = HS_KIND('o');
+    assert_int_equal(give(s, (int)(seed % NODES), 0, to), PH_ESTARTFAILED);
+    expect_place(s, before, pinned);
+    hs_free(s);
+  }
+}
+
+/* The time ends before, during and just after the move. */
+static void a_timeout_leaves_the_place_and_the_pin(void **state) {
+  (void)state;
+  int timeouts = 0, successes = 0;
+  for (uint64_t seed = 0; seed < 12 * 16; seed++) {
+    hs *s = world_of_one_child(seed);
+    int pinned = maybe_pin(s, seed / 6 % 2), before = node_of_child(s), to = (before + 1) % NODES;
+    pin x;
+    for (int a = 0; a < NODES; a++)
+      for (int b = a + 1; b < NODES; b++) ph_memnet_delay(s->net, a, b, 5000, 20000);
+    begin_within(s, (before + 2) % NODES, 0, to, seed / 12 * 20, &x);
+    assert_true(hs_until(s, is_done, &x, TIME));
+    timeouts += x.err == PH_ETIMEOUT;
+    successes += x.err == 0;
+    expect_place(s, x.err ? before : to, x.err ? pinned : to);
+    hs_free(s);
+  }
+  assert_true(timeouts > 0 && successes > 0);
+}
+
+static void a_failed_repetition_keeps_the_pin(void **state) {
+  (void)state;
+  hs *s = world_of_one_child(0);
+  int pinned = maybe_pin(s, true);
+  pin x;
+  for (int crashes = 0; crashes < 4; crashes++) { /* until it backs off */
+    hs_kill_child(s, 0, "error");
+    hs_ms(s, 10);
+  }
+  begin_within(s, (pinned + 1) % NODES, 0, pinned, 300, &x);
+  assert_true(hs_until(s, is_done, &x, TIME));
+  assert_int_equal(x.err, PH_ETIMEOUT);
+  expect_place(s, pinned, pinned);
+  hs_free(s);
+}
+
+static void a_request_ends_with_the_hub_that_has_made_it(void **state) {
+  (void)state;
+  hs *s = world_of_one_child(0);
+  int before = node_of_child(s), to = (before + 1) % NODES, by = (before + 2) % NODES;
+  pin x;
+  PH_EACH(hs_kid, k, &s->n[before].kids, list) ph_stay(k->proc, true);
+  begin(s, by, 0, to, &x);
+  hs_ms(s, 500);
+  hs_hub_free(s, by);
+  assert_int_equal(x.err, PH_ENOTALIVE);
+  hs_ms(s, 500);
+  PH_EACH(hs_kid, k, &s->n[before].kids, list) ph_stay(k->proc, false);
+  expect_place(s, before, NOWHERE);
+  hs_free(s);
+}
+
 static void some_strategies_have_no_place_for_it(void **state) {
   (void)state;
   static const int at[] = {0};
@@ -200,6 +312,10 @@ int main(void) {
       cmocka_unit_test(two_choices_at_once_move_the_child_twice_at_most),
       cmocka_unit_test(the_choice_ends_with_a_drain_and_with_the_start),
       cmocka_unit_test(an_error_leaves_the_child_where_it_was),
+      cmocka_unit_test(a_failed_start_brings_the_child_back),
+      cmocka_unit_test(a_timeout_leaves_the_place_and_the_pin),
+      cmocka_unit_test(a_failed_repetition_keeps_the_pin),
+      cmocka_unit_test(a_request_ends_with_the_hub_that_has_made_it),
       cmocka_unit_test(some_strategies_have_no_place_for_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
