@@ -10,7 +10,10 @@ local function setup(migration, options)
   local server = { events = {} }
   function server.start()
     if server.refuses then return nil, "not now" end
-    if server.hangs then process.sleep(1000000) end
+    if server.hangs_once then
+      server.hangs_once = false
+      process.sleep(1000000)
+    end
     return phub.gen_server.start_link(server)
   end
   function server.init()
@@ -94,10 +97,10 @@ describe("a move that has failed", function()
     assert.equal(0, sum)
   end)
 
-  it("or that waits for a start which hangs, does not delay a restart", function()
+  it("or waits for a hung start does not delay a restart", function()
     local cluster <close> = new_cluster(2, "hot_swap", { handover = true })
     cluster[1]:run(function() package.loaded.server.start_here() end)
-    cluster[2]:run(set, "hangs", true)
+    cluster[2]:run(set, "hangs_once", true)
     assert.is_true(cluster[1]:run(function()
       phub.process.spawn(phub.drain, "h")
       phub.process.sleep(100)
