@@ -53,6 +53,7 @@ typedef struct pairs_instance {
   uint64_t signalled_at; /* when it has read the hub's exit signal, ns; 0: it has not */
   bool has_served;       /* it has been the child's instance, with the child's state */
   bool is_fenced;
+  const char *coming_exit; /* the reason with which its running callback will exit; NULL: none */
 } pairs_instance;
 
 typedef enum pairs_save { PAIRS_UNSAVED, PAIRS_OPENS, PAIRS_COMMITS, PAIRS_SAVED } pairs_save;
@@ -113,6 +114,8 @@ void pairs_fail(pairs_history *y, const char *format, ...) __attribute__((format
 hs_hooks pairs_hooks(pairs_history *y);
 bool pairs_is_durable(const pairs_history *y);
 bool pairs_can_act(const pairs_history *y, const pairs_instance *x); /* its own code can run */
+/* The instance reads no message until the timer fires. */
+void pairs_work(hs_kid *k, uint64_t ms, void (*fire)(ph_timer *t));
 void pairs_begin_save(pairs_history *y, pairs_instance *x);
 void pairs_poll_child(pairs_history *y);
 bool pairs_has_saved_value(pairs_history *y, ph_child *c);

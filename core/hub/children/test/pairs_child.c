@@ -22,13 +22,20 @@ static bool is_saving(const pairs_history *y, const hs_kid *k) {
 
 bool pairs_can_act(const pairs_history *y, const pairs_instance *x) {
   const hs_kid *k = x->kid;
-  return k && !k->proc->held && !k->proc->killed && !x->signalled_at && !is_saving(y, k);
+  if (!k || k->proc->held || k->proc->killed) return false;
+  return !x->signalled_at && !x->coming_exit && !is_saving(y, k);
 }
 
 /* A busy server reads no message. */
 static void set_busy(hs_kid *k, bool is_busy) {
   k->kind = is_busy ? 'h' : 's';
   if (!is_busy) ph_ready(k->proc);
+}
+
+void pairs_work(hs_kid *k, uint64_t ms, void (*fire)(ph_timer *t)) {
+  set_busy(k, true);
+  ph_timer_init(&k->timer, fire);
+  assert_int_equal(ph_timer_start(&k->proc->sys->timers, &k->timer, ph_due(&k->n->env, ms)), 0);
 }
 
 /* ---- Saving, as process.save does */
@@ -120,10 +127,7 @@ static void handle_message(void *ctx, hs_kid *k, ph_msg *m) {
   if (m->cls == PH_C_CAST) k->heard++;
   if (m->cls != PH_C_EXIT) return;
   x->signalled_at = pairs_now(y);
-  set_busy(k, true);
-  ph_timer_init(&k->timer, end_terminate);
-  assert_int_equal(
-      ph_timer_start(&k->proc->sys->timers, &k->timer, ph_due(&k->n->env, PAIRS_TERMINATE_MS)), 0);
+  pairs_work(k, PAIRS_TERMINATE_MS, end_terminate);
 }
 
 /* ---- Its exit */

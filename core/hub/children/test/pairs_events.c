@@ -1,7 +1,7 @@
 /* The events of pairs.h. Each records what it permits or demands of the history's end. */
 #include "pairs.h"
 
-enum { REFUSAL_MS = 10000, DRAIN_MS = 600000, RESTART_PATIENCE_MS = 5000 };
+enum { CALLBACK_MS = 500, REFUSAL_MS = 10000, DRAIN_MS = 600000, RESTART_PATIENCE_MS = 5000 };
 
 const char *const pairs_restart_names[] = {[PH_RESTART_PERMANENT] = "permanent",
                                            [PH_RESTART_TRANSIENT] = "transient",
@@ -71,6 +71,30 @@ static bool finish(pairs_history *y) {
   pairs_instance *x = acting_instance(y);
   if (x) exit_with(y, x, "normal");
   return x != NULL;
+}
+
+static void end_callback(ph_timer *t) {
+  const hs_kid *k = PH_CONTAINER(t, hs_kid, timer);
+  pairs_history *y = k->n->s->hooks.ctx;
+  pairs_instance *x = &y->instances[k->serial];
+  exit_with(y, x, x->coming_exit);
+}
+
+/* The hub's signal may arrive meanwhile. It stays unread, so the exit is the instance's own. */
+static bool exit_slowly(pairs_history *y, const char *why) {
+  pairs_instance *x = acting_instance(y);
+  if (!x) return false;
+  x->coming_exit = why;
+  pairs_work(x->kid, CALLBACK_MS, end_callback);
+  return true;
+}
+
+static bool crash_slowly(pairs_history *y) {
+  return exit_slowly(y, "oops");
+}
+
+static bool finish_slowly(pairs_history *y) {
+  return exit_slowly(y, "normal");
 }
 
 /* ---- What the child asks for */
@@ -227,6 +251,8 @@ const pairs_event pairs_events[] = {
     {"crash", crash_oldest},
     {"crash_second", crash_second},
     {"finish", finish},
+    {"slow_crash", crash_slowly},
+    {"slow_finish", finish_slowly},
     {"stay", stay},
     {"release", release},
     {"first_save", save_first},
