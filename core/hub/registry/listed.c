@@ -83,19 +83,27 @@ int ph__statics_compare(const ph_statics *a, const ph_statics *b) {
   return a->hash > b->hash ? 1 : -1;
 }
 
+bool ph__statics_differ_in_durable(const ph_statics *a, const ph_statics *b) {
+  ph_index_iter it = {0};
+  for (const ph_static *x; (x = ph_index_next(&a->at, &it));) {
+    const ph_static *y = find(b, x->id, x->id_len, x->hash);
+    if (y && y->spec->durable != x->spec->durable) return true;
+  }
+  return false;
+}
+
 uint64_t ph__statics_digest(const ph_statics *l) {
   return l ? ph_hash64(ph_hash64(l->version) ^ l->hash) : 0;
 }
 
 /* Lua's tables have no order, so the same spec may have other bytes on another node. What is equal
  * is kept once, and then found to be equal by its address. */
-static bool is(ph_hub *h, ph_static *x, ph_spec *spec, ph_bytes *meta) {
+bool ph__static_is(ph_hub *h, ph_static *x, ph_spec *spec, ph_bytes *meta) {
   if (x->spec != spec) {
+    if (x->spec->durable != spec->durable) return false;
     if (ph__spec_hash(x->spec) != ph__spec_hash(spec)) return false;
-    if (x->spec->durable == spec->durable) {
-      ph_spec_unref(&h->specs, x->spec);
-      x->spec = ph_spec_ref(spec);
-    }
+    ph_spec_unref(&h->specs, x->spec);
+    x->spec = ph_spec_ref(spec);
   }
   if (x->meta != meta) {
     if (meta_hash(x->meta) != meta_hash(meta)) return false;
@@ -107,7 +115,7 @@ static bool is(ph_hub *h, ph_static *x, ph_spec *spec, ph_bytes *meta) {
 
 bool ph__static_agrees(ph_hub *h, const ph_row *r, ph_spec *spec, ph_bytes *meta) {
   ph_static *x = h->statics.highest ? ph__static_of(h->statics.highest, r) : NULL;
-  return !h->statics.highest || (x && is(h, x, spec, meta));
+  return !h->statics.highest || (x && ph__static_is(h, x, spec, meta));
 }
 
 bool ph__static_differs(ph_hub *h, const ph_row *r) {

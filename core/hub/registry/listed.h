@@ -27,6 +27,10 @@ uint64_t ph__spec_hash(const ph_spec *s);                       /* the same on e
 ph_static *ph__static_of(const ph_statics *l, const ph_row *r); /* NULL: the list lacks it */
 /* > 0: a is the one to keep; 0: they say the same */
 int ph__statics_compare(const ph_statics *a, const ph_statics *b);
+/* The hashes of such lists may be equal. */
+bool ph__statics_differ_in_durable(const ph_statics *a, const ph_statics *b);
+/* True if the entry has this spec and metadata. */
+bool ph__static_is(ph_hub *h, ph_static *x, ph_spec *spec, ph_bytes *meta);
 uint64_t ph__statics_digest(const ph_statics *l); /* 0: there is no list */
 /* Does the row differ from what the hub's list says of this child? */
 bool ph__static_differs(ph_hub *h, const ph_row *r);

@@ -399,8 +399,9 @@ static inline void ph__row_unstored(ph_hub *h, const ph_row *r) {
 /* ---- stopped.c */
 int ph__stopped_add(ph_hub *h, ph_row *r, const ph_stopped *s); /* as ph__intent_add */
 void ph__stopped_free(ph_hub *h, ph_row *r);
-void ph__stops_forget(ph_hub *h);              /* all */
-bool ph__stop_judge(ph_hub *h, ph_stopped *s); /* there is another list: does it end the stop? */
+void ph__stops_forget(ph_hub *h); /* all */
+/* There is another list: does it end the stop? `previous` is the one that it replaces, or NULL. */
+bool ph__stop_judge(ph_hub *h, ph_stopped *s, const ph_statics *previous);
 uint64_t ph__stopped_hash(const ph_hub *h, const ph_row *r); /* of r->stopped, in the digests */
 /* Was that static child stopped, and does the stop still count? */
 static inline bool ph__is_stopped(const ph_row *r) {

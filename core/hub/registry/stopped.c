@@ -20,18 +20,21 @@ uint64_t ph__stopped_hash(const ph_hub *h, const ph_row *r) {
   return s->version || s->over ? ph_hash64(x ^ s->spec) + s->version * 2 + s->over : x;
 }
 
-/* A later list that changes or drops the spec of a stopped child ends the stop. */
-static bool is_over(const ph_hub *h, const ph_stopped *s) {
+/* A later list that changes or drops the spec of a stopped child ends the stop. A stop records
+ * only the spec's hash, so a change of `durable` is found by comparing with the previous list. */
+static bool is_over(const ph_hub *h, const ph_stopped *s, const ph_statics *previous) {
   if (!h->statics.highest || s->over || s->version >= h->statics.highest->version ||
       PH_BROKEN(STOP_STAYS))
     return false;
   const ph_static *x = ph__static_of(h->statics.highest, s->row);
+  const ph_static *was = previous ? ph__static_of(previous, s->row) : NULL;
+  if (x && was && x->spec->durable != was->spec->durable) return true;
   /* A stop from a backup lacks the last two bits of the hash. */
   return !x || (s->spec && s->spec >> 2 != ph__spec_hash(x->spec) >> 2);
 }
 
-bool ph__stop_judge(ph_hub *h, ph_stopped *s) {
-  if (!is_over(h, s)) return false;
+bool ph__stop_judge(ph_hub *h, ph_stopped *s, const ph_statics *previous) {
+  if (!is_over(h, s, previous)) return false;
   ph__digest_flip(h, s->row, ph__stopped_hash(h, s->row));
   s->over = true;
   s->spec = 0; /* the same on all nodes, whatever each of them had heard of the stop */
@@ -54,7 +57,7 @@ int ph__stopped_add(ph_hub *h, ph_row *r, const ph_stopped *s) {
   x->row = r;
   r->stopped = x;
   ph__digest_flip(h, r, ph__stopped_hash(h, r));
-  (void)ph__stop_judge(h, x);
+  (void)ph__stop_judge(h, x, NULL);
   ph__row_dirty(h, r);
   return 1;
 }

@@ -74,9 +74,9 @@ static void log_another(const ph_hub *h, const ph_statics *l) {
 
 /* Lists may come so close together that some members never have the one in between, which ended a
  * stop: so whoever had it tells them. */
-static void judge_stops(ph_hub *h) {
+static void judge_stops(ph_hub *h, const ph_statics *previous) {
   PH_EACH(ph_stopped, s, &h->registry.stops, all) {
-    if (!ph__stop_judge(h, s)) continue;
+    if (!ph__stop_judge(h, s, previous)) continue;
     ph__tell_stopped(h, s->row);
     if (!ph__static_of(h->statics.highest, s->row)) h->directory->unlist(h, s->row);
   }
@@ -86,7 +86,8 @@ static void judge_stops(ph_hub *h) {
 static void take(ph_hub *h, ph_statics *l, bool own) {
   ph_statics *old = h->statics.highest;
   int better = old ? ph__statics_compare(l, old) : 1;
-  if (better && old && l->version == old->version) log_another(h, l);
+  bool has_same_version = old && l->version == old->version;
+  if (has_same_version && (better || ph__statics_differ_in_durable(l, old))) log_another(h, l);
   if (better <= 0) {
     ph__statics_drop(l);
     return;
@@ -95,7 +96,7 @@ static void take(ph_hub *h, ph_statics *l, bool own) {
   h->statics.highest = l;
   ph__unstored(h, PH_RECORD_LIST, "", 0);
   ph__clock_saw(h, l->clock);
-  judge_stops(h);
+  judge_stops(h, old);
   h->directory->apply_list(h);
   h->statics.compared = (ph_index_iter){0};
   h->statics.compared_bucket = 0;
@@ -144,13 +145,40 @@ static bool compare(ph_hub *h) {
   return h->statics.compared_bucket < PH_BUCKETS;
 }
 
+/* A static child that the list lacks, or has with another spec or other metadata; NULL: none. */
+static const ph_row *find_mismatch(ph_hub *h, const ph_statics *l) {
+  for (size_t i = 0; i < PH_BUCKETS; i++)
+    PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket) {
+      if (!r->live || !r->live->proposed) continue;
+      ph_static *x = ph__static_of(l, r);
+      if (!x || !ph__static_is(h, x, r->live->spec, r->live->meta)) return r;
+    }
+  return NULL;
+}
+
+/* A list of version 0 only adds children. Its author may expect more of it. */
+static void warn_of_ignored_changes(ph_hub *h, const ph_statics *l) {
+  if (h->statics.highest || ph_index_count(&l->at) == 0) return;
+  const ph_row *r = find_mismatch(h, l);
+  if (!r) return;
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: the static child %.*s stays as it is, although this node's child_specs %s it; "
+          "to apply a changed list, raise child_specs_version",
+          h->id, (int)r->id_len, r->id, ph__static_of(l, r) ? "change" : "lack");
+}
+
 /* A hub comes with its list once it has heard of the others'. */
 bool ph__statics_slice(ph_hub *h) {
   ph_statics *own = h->statics.own;
   if (own && h->statics.own_listed && h->view.settled && !h->turns.lossy && !h->rules.mismatch) {
     h->statics.own = NULL;
-    own->clock = ph__clock(h);
-    take(h, own, true);
+    if (own->version == 0) {
+      warn_of_ignored_changes(h, own);
+      ph__statics_drop(own);
+    } else {
+      own->clock = ph__clock(h);
+      take(h, own, true);
+    }
   }
   return h->statics.highest && h->statics.compared_bucket < PH_BUCKETS && compare(h);
 }

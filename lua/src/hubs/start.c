@@ -222,9 +222,8 @@ static int begin(lua_State *L, start *s) {
   s->at = 0;
   s->next = add;
   s->op = ph_op_new(hub->h, PH_OP_START, s->count);
-  if (s->version) s->list = ph_hub_statics(hub->h, s->version);
-  bool whole = s->op && (s->list || !s->version);
-  return whole ? LPH_GO_ON : lph_error(L, PH_ENOMEM, NULL);
+  s->list = ph_hub_statics(hub->h, s->version);
+  return s->op && s->list ? LPH_GO_ON : lph_error(L, PH_ENOMEM, NULL);
 }
 
 /* Does each id in child_metadata belong to a child of the list? The last one that was looked at is
