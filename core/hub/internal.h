@@ -97,9 +97,13 @@ typedef enum ph_search_event {
 typedef struct ph_life {
   ph_stage stage; /* see ph__enter */
   bool stops;     /* it was asked to end */
+  bool with_node; /* its node leaves: see ph_node_leaves */
+  bool serves;    /* it stays only for the children of the node's other hubs */
   uint64_t leave_at, leave_asked, stop_deadline;
   uint64_t children_due; /* it leaves: its children are to have gone before that, ns */
   uint64_t answers_due;  /* it leaves: for so long those matter that it has greeted in vain */
+  uint64_t joins_due;    /* it stops: for so long it waits for the node's first connections */
+  uint64_t grace_due;    /* it stops: when it gives up its requests; 0: children are still here */
   ph_search search;      /* see ph__search_advance */
   size_t dropped_states; /* of children that it has ended for lack of a successor */
   bool heir;             /* a member stays that has taken its states, */
@@ -217,6 +221,14 @@ static inline void ph__leave_timed(ph_hub *h) {
 static inline uint64_t ph__leave_left(const ph_hub *h) {
   uint64_t now = ph_now(h->env), due = h->self.leaving ? h->life.children_due : 0;
   return due > now ? (due - now) / PH_MS(1) : 0;
+}
+
+/* True if the hub leaves with its node, and a child of a hub that does so too may still call it. */
+static inline bool ph__node_has_children(const ph_hub *h) {
+  if (!h->life.with_node) return false;
+  PH_EACH(const ph_hub, other, &h->node->hubs, all)
+    if (other->life.with_node && other->children.count > 0) return true;
+  return false;
 }
 
 /* The first number that this hub gives to its starts and messages. No earlier hub on this node has

@@ -1,8 +1,14 @@
-/* A graceful leave: children are taken over, everyone hears all that this node knows, and messages
- * by id that were accepted here reach their children, or the nodes that start them. */
+/* A graceful leave: children are taken over, everyone hears all that this node knows, and what was
+ * accepted here is finished. Messages by id reach their children, or the nodes that start them.
+ *
+ * Once its own children have gone, a hub still works like an observer:
+ *  1. for as long as another hub of its leaving node has children, which may call this one;
+ *  2. then for at most GRACE_MS, while it has requests, or the relay of a durable subscriber. */
+#include "hub/children/subscriptions.h"
 #include "hub/internal.h"
 
 enum { ASK_MS = 100 };
+enum { GRACE_MS = 4500 }; /* leaves time to withdraw what is unfinished, within 5 s */
 
 /* Has everyone in view heard of the leave, and everything this node knows? Each has been sent what
  * it lacked, and has acknowledged that. Those that only join hold nobody up. One that stands
@@ -38,6 +44,81 @@ static void look_for_heirs(ph_hub *h) {
   h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
 }
 
+/* ---- What was accepted */
+
+static bool is_proposal(const ph_op *op) {
+  return op->proposal;
+}
+
+static bool is_start(const ph_op *op) {
+  return op->kind == PH_OP_START;
+}
+
+static void give_up(ph_hub *h, bool (*test)(const ph_op *)) {
+  PH_EACH(ph_op, op, &h->requests.ops, all)
+    if (test(op)) ph__op_give_up(op);
+}
+
+/* No node can start a child any more. Starts for messages may still run here, and the children wait
+ * for those. True if none is left. */
+static bool end_starts(ph_hub *h) {
+  give_up(h, is_start);
+  PH_EACH(const ph_op, op, &h->requests.ops, all)
+    if (is_start(op) && !ph__need_is_over(op)) return false;
+  return true;
+}
+
+static bool can_route(const ph_hub *h) {
+  return ph__others_stay(h) && !ph__partitioned(&h->self) && ph__leave_left(h) > 0;
+}
+
+/* Step 1. The last hub to lose its children wakes the others. */
+static bool serves_other_hubs(ph_hub *h) {
+  bool serves = ph__node_has_children(h) && can_route(h);
+  if (serves && !h->life.serves) ph__route_view(h); /* some callers may wait in vain */
+  h->life.serves = serves;
+  if (serves || ph__node_has_children(h)) return serves;
+  PH_EACH(ph_hub, other, &h->node->hubs, all)
+    if (other->life.serves) ph__kick(other);
+  return false;
+}
+
+/* False if all its children have yet to start for the first time, maybe for its own requests. */
+static bool has_working_children(const ph_hub *h) {
+  PH_EACH(const ph_child, c, &h->children.all, list)
+    if (c->proc || c->ran) return true;
+  return !ph_list_empty(&h->moves.holding);
+}
+
+/* True until step 2 is over. */
+static bool has_grace(ph_hub *h) {
+  if (ph__leave_left(h) == 0) return false;
+  if (h->life.grace_due) return ph_now(h->env) < h->life.grace_due;
+  PH_EACH(const ph_hub, other, &h->node->hubs, all) {
+    bool counts = other == h || (h->life.with_node && other->life.with_node);
+    if (counts && has_working_children(other)) return true;
+  }
+  h->life.grace_due = ph_due(h->env, GRACE_MS);
+  return true;
+}
+
+static void limit_requests(ph_hub *h) {
+  if (!has_grace(h)) ph__ops_over(h, PH_ENOTALIVE);
+  if (!ph__ops_done(h)) ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
+}
+
+/* For a hub without children. Its requests are limited separately. */
+static bool is_still_needed(ph_hub *h) {
+  if (!h->life.with_node || h->life.stage == PH_CLOSED) return false;
+  return serves_other_hubs(h) || (can_route(h) && has_grace(h) && ph__has_relay_for_successor(h));
+}
+
+/* ---- The leave */
+
+void ph_node_leaves(ph_node *n) {
+  PH_EACH(ph_hub, h, &n->hubs, all) h->life.with_node = true;
+}
+
 void ph__leave_begin(ph_hub *h) {
   h->life.stops = true;
   if (h->life.stage == PH_WORKS) ph__enter(h, PH_LEAVES);
@@ -46,7 +127,9 @@ void ph__leave_begin(ph_hub *h) {
   ph__leave_timed(h);
   h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
   if (h->life.stop_deadline > h->node->leave_due) h->node->leave_due = h->life.stop_deadline;
-  ph__ops_over(h, PH_ENOTALIVE);
+  h->life.joins_due = ph_due(h->env, GRACE_MS);
+  if (h->life.stage == PH_APART) ph__ops_over(h, PH_ENOTALIVE);
+  give_up(h, is_proposal); /* static children are proposed by the hubs that stay */
   look_for_heirs(h);
   if (h->life.stage != PH_APART && !has_called(h) && !ph__observes(h))
     (void)ph__call_others(h, false);
@@ -76,14 +159,16 @@ static bool has_left(ph_hub *h) {
   bool apart = h->life.stage == PH_APART;
   if (h->life.stage == PH_WORKS || (apart && !h->life.stops)) return false;
   if (now >= h->life.stop_deadline) return true;
-  if (!ph__ops_done(h) || !ph_list_empty(&h->events.noted)) return false;
-  if (apart) return true; /* it has nothing to hand over */
+  if (h->life.stops) limit_requests(h);
+  if (!ph_list_empty(&h->events.noted)) return false;
+  if (apart) return ph__ops_done(h); /* it has nothing to hand over */
   if (!ph_list_empty(&h->relays.sent) && h->members.others > 0)
     return false; /* others may ask for them */
   look_for_heirs(h);
   bool met = ph__all_met(h); /* one that comes is to know all that this node knows */
   if (!met || !ph__others_stay(h)) ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
   if (ph__is_last(h)) {
+    if (h->life.stops && !end_starts(h)) return false;
     ph__children_last(h);
     ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
   } else {
@@ -91,6 +176,11 @@ static bool has_left(ph_hub *h) {
     h->children.rounds = 0;
   }
   if (h->children.count > 0) return false;
+  if (is_still_needed(h)) {
+    ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
+    return false;
+  }
+  if (!ph__ops_done(h)) return false;
   if (!ph__is_last(h) && !ph__others_stay(h)) return false; /* all leave but one that comes */
   if (h->members.others == 0) return met;
   const ph_partition_tolerance *t = ph__partition_tolerance(h);

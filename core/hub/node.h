@@ -126,6 +126,9 @@ static inline bool ph_node_all_joined(ph_node *n) {
 static inline bool ph_node_joins(ph_node *n, const ph_nodeent *other) {
   return n->join_hooks.joins && n->join_hooks.joins(n->join_hooks.ctx, other);
 }
+/* The present hubs are about to be stopped together. Each goes on routing messages for as long as
+ * one of them has a child on this node. */
+void ph_node_leaves(ph_node *n);
 /* This node is about to leave, and begins no more calls to others. True once those that it has made
  * are answered. If it is `late`, the shutdown time of the hubs that have left bounds that, too. */
 bool ph_node_calls_over(ph_node *n, bool late);

@@ -59,7 +59,7 @@ void ph__sup_forget(ph_sup_child *c) {
   ph_list_remove(&c->due);
   ph_bytes_unref(c->sup->env, c->reason);
   c->reason = NULL;
-  c->restarting = c->held = false;
+  c->restarting = false;
 }
 
 void ph__sup_discard(ph_sup_child *c) {
@@ -124,6 +124,10 @@ ph_sup_child *ph_sup_child_of(const ph_proc *p) {
 
 void ph_sup_hold(ph_sup_child *c) {
   c->held = true;
+}
+
+void ph_sup_hold_starting(ph_sup *s) {
+  if (s->asked) ph_sup_hold(s->at);
 }
 
 /* ---- Answers --------------------------------------------------------------------------------- */

@@ -136,10 +136,18 @@ static void all_started(ph_sup *s) {
   if (s->job == J_ADD || s->job == J_RESTART) ph__sup_answer(s, 0, s->pid, NULL);
 }
 
+static void start_next(ph_sup *s) {
+  s->at = s->alone ? NULL : ph_sup_next(s, s->at);
+}
+
 static outcome start_step(ph_sup *s) {
   ph_sup_child *c = s->at;
   if (!c) {
     all_started(s);
+    return GOES_ON;
+  }
+  if (!s->asked && c->held) {
+    start_next(s);
     return GOES_ON;
   }
   if (!s->asked) {
@@ -149,10 +157,16 @@ static outcome start_step(ph_sup *s) {
   }
   if (!s->answered) return WAITS;
   s->asked = s->answered = false;
-  if (!adopt(s, c))
+  bool is_requested = s->job == J_ADD || s->job == J_RESTART;
+  if (adopt(s, c)) {
+    c->held = false;
+    start_next(s);
+  } else if (c->held && !is_requested) {
+    drop_reason(s);
+    start_next(s);
+  } else {
     start_failed(s, c);
-  else
-    s->at = s->alone ? NULL : ph_sup_next(s, c);
+  }
   return GOES_ON;
 }
 
@@ -352,6 +366,7 @@ static void ask_by_id(ph_sup *s, const request *r) {
   } else if (c->proc || c->restarting) {
     ph__sup_answer(s, c->proc ? PH_ERUNNING : PH_ERESTARTING, c->proc ? c->proc->pid : 0, NULL);
   } else if (r->op == PH_SUP_RESTART) {
+    c->held = false;
     start_from(s, J_RESTART, c, true);
   } else {
     ph__sup_discard(c);

@@ -59,7 +59,7 @@ typedef struct ph_sup_child { /* to be read; the machine alone writes */
   uint8_t restart, supervisor;
   bool restarting; /* its restart waits for the messages in the mailbox */
   bool stopping;
-  bool held;  /* its next end is one that was asked for */
+  bool held;  /* only a request starts it again */
   bool ended; /* the host has yet to release what it holds for the process */
   size_t id_len;
   char id[];
@@ -127,8 +127,12 @@ void ph_sup_answer_read(const ph_msg *m, ph_sup_answer *out);
 void ph_sup_started(ph_sup *s, uint64_t token, ph_pid pid, ph_bytes *reason);
 /* the child of a supervisor that this process is, or NULL */
 ph_sup_child *ph_sup_child_of(const ph_proc *p);
-/* Somebody ends the child on purpose: whatever its restart type, it stays ended. */
+/* Somebody ends the child on purpose: whatever its restart type, it stays ended until
+ * PH_SUP_RESTART. The restart of a sibling leaves it out. */
 void ph_sup_hold(ph_sup_child *c);
+/* For a start function that is about to fail on purpose: its child is held. The supervisor goes on
+ * with the next one, unless a request has asked for this child. */
+void ph_sup_hold_starting(ph_sup *s);
 ph_sup_child *ph_sup_next(const ph_sup *s, const ph_sup_child *prev); /* prev NULL: the first */
 
 #endif

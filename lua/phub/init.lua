@@ -84,6 +84,9 @@ function phub.start_link(given)
     return nil, specs
   end
   local function start()
+    if leaving.stops_hubs() and core.hub_decline_start() then
+      return nil, core.error("not_alive", "a supervisor starts no hub while the node leaves")
+    end
     leaving.await_hub_start()
     return core.hub_start(checked, specs, given.child_metadata)
   end

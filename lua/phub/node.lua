@@ -242,6 +242,14 @@ local function leave_cluster()
   return core.node_end()
 end
 
+local function stop_hubs_and_leave(ends_program)
+  leaving.run "hubs"
+  if ends_program then await_run() end
+  leaving.run "spans"
+  if not core.node_started() then return true end
+  return closing(leaving.enter "disconnects", leave_cluster)
+end
+
 ---@param ends_program? boolean
 ---@param skips_functions? boolean  a function of before_stop has asked for this stop
 local function leave(ends_program, skips_functions)
@@ -251,11 +259,7 @@ local function leave(ends_program, skips_functions)
   leaving.run "gateways"
   if not skips_functions then before_stop.run(in_force.shutdown_timeout) end
   zone.await_leavers()
-  leaving.run "hubs"
-  if ends_program then await_run() end
-  leaving.run "spans"
-  if not core.node_started() then return true end
-  return closing(leaving.hold_hub_starts(), leave_cluster)
+  return closing(leaving.enter "stops_hubs", function() return stop_hubs_and_leave(ends_program) end)
 end
 
 --- Leaves gracefully: hubs stop, peers are told, connections close. The process goes on, with its

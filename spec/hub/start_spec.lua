@@ -348,18 +348,18 @@ describe("starting and stopping children", function()
     local no = { id = "no", start = { "spec.support.children", "refuse", { "no" } } }
     local future = assert(phub.start_children(other, { deaf, no }, { awaitable = true, on_failure = "rollback" }))
     assert.equal("timeout", select(2, future:await(50)).code)
-    return function()
-      local result = assert(future:await(500))
-      assert.same({ "error", false }, { result.status, result.rollback })
+    return function(is_completed)
+      local result = assert(future:await(is_completed and 10000 or 500))
+      assert.same({ "error", is_completed }, { result.status, result.rollback })
       assert.equal("no", result.errors[1].id)
     end
   end
 
-  it("resolves when the hub leaves while it rolls back, and says that nothing was", test(function()
+  it("completes a rollback before the hub leaves", test(function()
     local other = assert(phub.start_link { hub_id = "rolls back" })
     local resolves, stopped = rolls_back(other), nil
     process.spawn(function() stopped = phub.stop(other) end)
-    resolves()
+    resolves(true)
     while stopped == nil do process.sleep(5) end
     assert.is_true(stopped)
   end))
@@ -374,7 +374,7 @@ describe("starting and stopping children", function()
     while not sup do process.sleep(1) end
     local resolves = rolls_back "rolls back"
     process.kill(sup, "kill")
-    resolves()
+    resolves(false)
     assert.is_false(phub.is_alive "rolls back")
   end))
 

@@ -63,6 +63,11 @@ static ph_member *keeper_of(const ph_row *r) {
   return NULL;
 }
 
+bool ph__runs_soon(ph_hub *h, const ph_row *r) {
+  bool begins = ph__home_of(h, r) || !ph__arbiter_of(h, r->hash); /* no arbiter: no quorum yet */
+  return begins && !ph__is_silent(keeper_of(r)) && !has_failed(r);
+}
+
 static bool has_caller(const ph_pending *p) {
   const ph_list *lists[] = {&p->routes, &p->late, &p->after_stop};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
@@ -87,8 +92,7 @@ static bool settle(ph_hub *h, ph_pending *p) {
   ph_member *to = keeper ? keeper : home ? home : arbiter;
   if (p->starts || (!row && ph__is_needed(p, true))) return false; /* it is started for them */
   if (row && (ph__reader(h, row) || may_give_back(row))) return false;
-  bool begins = row && (home || !arbiter); /* without an arbiter there is no quorum yet */
-  bool runs_soon = begins && !ph__is_silent(keeper) && !has_failed(row);
+  bool runs_soon = row && ph__runs_soon(h, row);
   bool can_pass = to && to != &h->self;
   bool must_wait = can_pass ? has_caller(p) && ph__leave_left(h) > 0 : !ph__pending_is_empty(p);
   if (runs_soon && must_wait) return false;

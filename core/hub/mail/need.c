@@ -73,7 +73,8 @@ static const ph_origin *choose_origin(ph_hub *h, const ph_pending *p) {
 
 int ph__need_start(ph_hub *h, ph_pending *p) {
   if (p->tries >= MOST_TRIES) return PH_EEXIT;
-  if (h->life.stops && !ph__is_needed(p, true)) return PH_ENOTALIVE;
+  bool takes_calls = !h->life.stops || (ph__node_has_children(h) && ph__others_stay(h));
+  if (!takes_calls && !ph__is_needed(p, true)) return PH_ENOTALIVE;
   const ph_origin *by = choose_origin(h, p);
   int err = by ? h->mail.start(h, p, by) : PH_ESPEC;
   if (err == PH_EPARTITIONED) ph__pending_ask(h, p); /* again with the next view */

@@ -211,8 +211,19 @@ static bool awaits_start_in_vain(const ph_hub *h, const ph_pending *p, const ph_
   return p->starts && ph__is_last(h) && !(r && r->facts);
 }
 
-/* True if this node is leaving, and waits for the start of a child that cannot get its state. */
-static bool delays_leave(const ph_hub *h, const ph_pending *p, const ph_row *r) {
+/* True if callers on this stopping hub would wait for a child that no remaining node can run. They
+ * may be children that hold up the stop. While the hub has children of its own, it stays anyway, so
+ * they still wait for a child that is tried again. */
+static bool is_awaited_in_vain(ph_hub *h, const ph_row *r) {
+  if (!h->life.stops || !r || ph__reader(h, r) || !ph__others_stay(h)) return false;
+  if (h->life.serves) return !ph__runs_soon(h, r);
+  if (r->facts || !h->view.agreed || ph__awaits_return(h)) return false;
+  return ph__is_homeless(h, r) && !ph__has_stalled_home(h, r);
+}
+
+/* True if this node is leaving, and waits for a child that cannot run or cannot get its state. */
+static bool delays_leave(ph_hub *h, const ph_pending *p, const ph_row *r) {
+  if (is_awaited_in_vain(h, r)) return true;
   const ph_fact *holder = h->life.stops && p->starts && r ? r->facts : NULL;
   return holder && holder->state == PH_FACT_BACKOFF && holder->serial == PH_STUCK;
 }
@@ -317,6 +328,7 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
   const ph_row *known = ph_hub_find(h, id, len);
   bool follows_stop = (p && !ph_list_empty(&p->after_stop)) || ph_hub_awaits_stop(h, id, len);
   if (known && !follows_stop && ph__is_known_ruined(known)) return PH_ERUINED;
+  if (!follows_stop && has_waiting_sender(r) && is_awaited_in_vain(h, known)) return PH_ENOTALIVE;
   /* the child may have been started since its arbiter was asked */
   bool has_asked = p && (p->inquiry >= PH_ASKS_ARBITER || p->answering);
   bool late = p && (!ph_list_empty(&p->late) || (!known && has_asked));

@@ -165,8 +165,14 @@ bool ph__awaits_return(const ph_hub *h) {
   return false;
 }
 
+/* True if the hub has accepted work, and its join list has neither answered nor failed yet. */
+static bool awaits_first_joins(const ph_hub *h) {
+  bool has_work = ph_index_count(&h->mail.pendings) > 0 || !ph_list_empty(&h->requests.ops);
+  return h->node->join_count > 0 && has_work && ph_now(h->env) < h->life.joins_due;
+}
+
 bool ph__sees_no_successor(const ph_hub *h) {
-  if (!h->self.leaving) return false;
+  if (!h->self.leaving || awaits_first_joins(h)) return false;
   PH_EACH(const ph_member, m, &h->members.all, all) {
     bool there = m->phase == PH_INCLUDED || comes(h, m);
     if (there && !m->leaving && !ph__partitioned(m)) return false;

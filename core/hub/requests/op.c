@@ -496,7 +496,7 @@ static bool needs_quorum(const ph_op *op) {
 
 int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *, ph_op *), void *ctx) {
   ph_hub *h = op->hub;
-  if (!h || (h->life.stops && !op->for_messages)) return PH_ENOTALIVE;
+  if (!h || (h->life.stops && !op->for_messages && !op->undoes)) return PH_ENOTALIVE;
   if (h->rules.mismatch && !op->proposal) return ph__refusal(h);
   if (ph__partitioned(&h->self) && needs_quorum(op)) return PH_EPARTITIONED;
   op->opt = *o;
@@ -595,6 +595,10 @@ static bool delivers_mail(const ph_op *op) {
     if (q->state != PH_REQ_DONE && ph__after_stop_has_mail(op->hub, q->id, q->id_len)) return true;
   }
   return false;
+}
+
+void ph__op_give_up(ph_op *op) {
+  if (!op->over && !delivers_mail(op)) over(op, PH_ENOTALIVE);
 }
 
 void ph__ops_over(ph_hub *h, int err) {

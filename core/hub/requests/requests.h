@@ -177,6 +177,7 @@ bool ph__ops_slice(ph_hub *h);
 void ph__ops_view(ph_hub *h);          /* what has no answer goes to its arbiter, again */
 void ph__ops_over(ph_hub *h, int err); /* those under way end soon, this is their error */
 void ph__ops_end(ph_hub *h, int err);  /* answers all of them at once */
+void ph__op_give_up(ph_op *op);        /* it ends with PH_ENOTALIVE, unless messages wait for it */
 bool ph__ops_done(const ph_hub *h);    /* none is under way */
 void ph__ops_withdraw(ph_hub *h);      /* starts without an answer run nowhere */
 void ph__ops_detach(ph_hub *h);        /* those not freed yet outlive the hub */

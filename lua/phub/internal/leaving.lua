@@ -20,20 +20,27 @@ function leaving.run(stage, ...)
   if handlers[stage] then handlers[stage](...) end
 end
 
-local holds = 0 -- several stops may be under way
-local Hold = { __close = function() holds = holds - 1 end }
+-- The stops under way that have reached a phase. There may be several.
+local counts = { stops_hubs = 0, disconnects = 0 }
+local Phase = { __close = function(phase) counts[phase.name] = counts[phase.name] - 1 end }
 
---- No hub starts until the result is closed. It would meet the other nodes and take children, only to be cut off.
+--- A stop is in that phase until the result is closed.
+--- - `stops_hubs`: no supervisor starts a hub. It would take back the children that have just left.
+--- - `disconnects`: no hub starts at all. It would meet the other nodes and take children, only to be cut off.
+---@param name "stops_hubs"|"disconnects"
 ---@return table
-function leaving.hold_hub_starts()
-  local hold = setmetatable({}, Hold)
-  holds = holds + 1
-  return hold
+function leaving.enter(name)
+  local phase = setmetatable({ name = name }, Phase)
+  counts[name] = counts[name] + 1
+  return phase
 end
+
+---@return boolean
+function leaving.stops_hubs() return counts.stops_hubs > 0 end
 
 --- Waits until a hub may start.
 function leaving.await_hub_start()
-  while holds > 0 do core.sleep(POLL_MS) end
+  while counts.disconnects > 0 do core.sleep(POLL_MS) end
 end
 
 return leaving

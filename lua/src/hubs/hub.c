@@ -171,11 +171,11 @@ static void hold(lph_ctx *ctx, const lph_hub *hub) {
   if (c) ph_sup_hold(c);
 }
 
-/* hub_stop(hub[, for_good]) -> a future of its end, or nil, err */
+/* hub_stop(hub[, with_node]) -> a future of its end, or nil, err */
 static int hub_stop(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_hub *hub = lph_hub_arg(L, ctx, 1);
-  bool for_good = lua_toboolean(L, 2);
+  bool with_node = lua_toboolean(L, 2);
   if (!hub) return lph_no_hub(L);
   uint32_t future = lph_future_new(ctx, L); /* a finalizer may ask for the same meanwhile */
   size_t n = hub->waiting_count;
@@ -187,8 +187,21 @@ static int hub_stop(lua_State *L) {
   more[n] = future;
   hub->waiting = more;
   hub->waiting_count = n + 1;
-  if (for_good) hold(ctx, hub);
+  if (with_node) {
+    ph_node_leaves(lph_node(ctx));
+    hold(ctx, hub);
+  }
   lph_hub_leave(hub);
+  return 1;
+}
+
+/* hub_decline_start() -> true if the caller is the start function of a supervisor's child, which
+ * is then left without a process */
+static int hub_decline_start(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  ph_sup *sup = ph_sup_find(lph_sys(ctx), lph_self(ctx));
+  if (sup) ph_sup_hold_starting(sup);
+  lua_pushboolean(L, sup != NULL);
   return 1;
 }
 
@@ -247,9 +260,13 @@ static int hubs(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {
-    {"hub_start", lph_hub_start}, {"hub_stop", hub_stop}, {"hubs", hubs},
-    {"refuse", refuse},           {"is_hub", is_hub},     {NULL, NULL}};
+static const luaL_Reg functions[] = {{"hub_start", lph_hub_start},
+                                     {"hub_stop", hub_stop},
+                                     {"hub_decline_start", hub_decline_start},
+                                     {"hubs", hubs},
+                                     {"refuse", refuse},
+                                     {"is_hub", is_hub},
+                                     {NULL, NULL}};
 
 /* `hub_methods` in the module table: Lua adds what is written there. */
 static void open_objects(lua_State *L) {

@@ -173,7 +173,12 @@ typedef struct summary {
   size_t failed;    /* on at least one node */
   size_t partial;   /* both */
   const row *first; /* that has failed */
+  bool is_unknown;  /* some request that has failed may still have taken effect */
 } summary;
+
+static bool leaves_outcome_unknown(int err) {
+  return err == PH_ENOTALIVE || err == PH_ENODETIMEOUT || err == PH_EPARTITIONED;
+}
 
 static summary summarise(const lph_result *r, bool unless_there) {
   summary s = {0};
@@ -186,6 +191,7 @@ static summary summarise(const lph_result *r, bool unless_there) {
       if (w->done || is_excused || is_counted) continue;
       s.failed++;
       s.partial += w->same_id;
+      s.is_unknown |= leaves_outcome_unknown(w->err);
       if (!s.first) s.first = w;
     }
   return s;
@@ -207,10 +213,12 @@ void lph_result_log(lph_ctx *ctx, const lph_result *r, const char *hub_id, bool 
   const row *w = s.first;
   if (!w) return;
   describe_rest(r, &s, rest, sizeof rest);
-  ph_logf(lph_env(ctx), PH_LOG_WARN, "hub %s: %zu of %zu children did not %s%s%s; %.*s: %s%s%s",
-          hub_id, s.failed, s.children, r->kind == PH_OP_START ? "start" : "stop",
-          s.partial ? " on every node" : "", rest, (int)(w->id_len < 100 ? w->id_len : 100), w->id,
-          w->err ? ph_err_code(w->err) : "", w->err && w->reason ? ": " : "",
+  const char *outcome = s.is_unknown ? "may not have started" : "did not start";
+  if (r->kind != PH_OP_START) outcome = s.is_unknown ? "may not have stopped" : "did not stop";
+  ph_logf(lph_env(ctx), PH_LOG_WARN, "hub %s: %zu of %zu children %s%s%s; %.*s: %s%s%s", hub_id,
+          s.failed, s.children, outcome, s.partial ? " on every node" : "", rest,
+          (int)(w->id_len < 100 ? w->id_len : 100), w->id, w->err ? ph_err_code(w->err) : "",
+          w->err && w->reason ? ": " : "",
           w->reason ? ph_reason_show(lph_sys(ctx), w->reason, why) : "");
 }
 

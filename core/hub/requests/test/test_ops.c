@@ -133,8 +133,8 @@ static bool has_left(hs *s, void *arg) {
   return ((hs_node *)arg)->stopped;
 }
 
-/* answered with not_alive; what was asked for and not answered runs nowhere */
-static void a_leaver_ends_its_operations(void **state) {
+/* What is not answered within 5 s gets not_alive, and runs nowhere. */
+static void a_leaver_finishes_its_operations_or_gives_them_up(void **state) {
   (void)state;
   hs *s = world(4, 3);
   hs_op slow, never, stop;
@@ -143,21 +143,15 @@ static void a_leaver_ends_its_operations(void **state) {
   hs_ms(s, 50);
   assert_int_equal(hs_stop(s, 0, &stop, 0, 10), 0);
   hs_leave(s, 0);
-  hs_op_wait(s, &slow, 5000);
-  hs_op_wait(s, &never, 5000);
-  hs_op_wait(s, &stop, 5000);
-  assert_int_equal(slow.failed, 30);
+  assert_true(hs_until(s, has_left, &s->n[0], 5000));
+  assert_int_equal(stop.failed, 0);
   assert_int_equal(never.failed, 30);
-  for (size_t i = 0; i < 30; i++) {
-    int err = error_of(&slow, i);
-    assert_true(err == PH_ENOTALIVE || (i < 10 && err == PH_ENOTFOUND));
-    assert_int_equal(error_of(&never, i), PH_ENOTALIVE);
-  }
-  assert_true(hs_until(s, has_left, &s->n[0], 10000));
+  assert_true(slow.failed <= 10); /* those that were stopped before they ran */
+  for (size_t i = 0; i < 30; i++) assert_int_equal(error_of(&never, i), PH_ENOTALIVE);
   hs_ms(s, 60000);
   assert_true(hs_quiet(s, NULL));
-  assert_int_equal(hs_known(s, 1), 0);
-  for (int i = 0; i < 200; i++) assert_int_equal(s->runs[i], 0);
+  assert_int_equal(hs_known(s, 1), 20);
+  for (int i = 0; i < 200; i++) assert_int_equal(s->runs[i], i >= 10 && i < 30);
   hs_op_end(&slow); /* they outlive their hub */
   hs_op_end(&never);
   hs_op_end(&stop);
@@ -423,7 +417,7 @@ int main(void) {
       cmocka_unit_test(operations_take_turns),
       cmocka_unit_test(a_long_operation_on_a_busy_node_ends),
       cmocka_unit_test(a_long_operation_on_a_busy_node_times_out),
-      cmocka_unit_test(a_leaver_ends_its_operations),
+      cmocka_unit_test(a_leaver_finishes_its_operations_or_gives_them_up),
       cmocka_unit_test(a_busy_node_holds_up_no_answer),
       cmocka_unit_test(a_node_whose_link_was_reset_holds_up_no_answer),
       cmocka_unit_test(a_leaver_takes_no_longer_than_it_may),
