@@ -13,6 +13,10 @@ static void trace(const hs_kid *k, const char *what) {
 
 /* Its state: how many messages it has heard. */
 static void hand_over(ph_sys *s, const hs_kid *k, ph_ref to) {
+  if (ph_memnet_now(k->n->s->net) < k->n->s->captures_fail_until) {
+    ph_refuse(s, to, PH_EBADRESULT, ph_reason_get(s, PH_REASON_NOPROC));
+    return;
+  }
   ph_buf b;
   ph_buf_init(&b, s->env);
   ph_w_uint(&b, k->heard);

@@ -805,7 +805,7 @@ ph_spec *hs_spec(hs *s, ph_hub *h, const char *fn, const char *restart) {
   ph_spec *spec = NULL;
   const char *key;
   ph_buf_init(&b, &s->te.env);
-  ph_w_map(&b, 2u + s->durable + (s->sleep_after > 0));
+  ph_w_map(&b, 2u + s->durable + (s->sleep_after > 0) + (s->shutdown != NULL));
   ph_w_cstr(&b, "start");
   ph_w_array(&b, s->argument ? 3 : 2);
   ph_w_cstr(&b, "c");
@@ -816,6 +816,8 @@ ph_spec *hs_spec(hs *s, ph_hub *h, const char *fn, const char *restart) {
   ph_w_cstr(&b, restart);
   if (s->sleep_after) ph_w_cstr(&b, "sleep_after");
   if (s->sleep_after) ph_w_uint(&b, s->sleep_after);
+  if (s->shutdown) ph_w_cstr(&b, "shutdown");
+  if (s->shutdown) ph_w_cstr(&b, s->shutdown);
   if (s->durable) ph_w_cstr(&b, "durable");
   if (s->durable) ph_w_bool(&b, true);
   int err = ph_spec_get(ph_hub_specs(h), ph_buf_at(&b), ph_buf_size(&b), &spec, &key);

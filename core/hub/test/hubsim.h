@@ -128,10 +128,11 @@ typedef struct hs {
   int count, nodes, ids;
   hs_hooks hooks;
   uint64_t hb_timeout;
-  uint64_t slow_start_ms; /* 200, unless a test sets it */
-  size_t window;          /* of links, bytes; 0: the default */
-  size_t queue;           /* what may wait for one node, likewise */
-  bool large;             /* see hs_init_large */
+  uint64_t slow_start_ms;       /* 200, unless a test sets it */
+  uint64_t captures_fail_until; /* as if prepare_handover_state raised an error; ns of the net */
+  size_t window;                /* of links, bytes; 0: the default */
+  size_t queue;                 /* what may wait for one node, likewise */
+  bool large;                   /* see hs_init_large */
   uint64_t step;      /* what happens within so many ns happens at once; 1, a large world's: 1 ms */
   ph_ring_pool rings; /* of all hubs: those that see the same nodes have one */
   uint64_t kids;      /* made so far */
@@ -145,6 +146,7 @@ typedef struct hs {
   bool mirror;
   bool durable;            /* so are children that start from now on */
   uint64_t sleep_after;    /* of these, ms; 0: they do not sleep */
+  const char *shutdown;    /* of specs to come, such as "infinity"; NULL: the default */
   uint64_t argument;       /* for the start functions of specs to come; 0: they have none */
   bool has_join_lists;     /* nodes to come wait at the founding for those that hs_join has named */
   size_t piece_bytes;      /* ph_node.piece_bytes of nodes to come; 0: the default */

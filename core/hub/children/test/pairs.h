@@ -15,7 +15,7 @@
 enum {
   PAIRS_DEFER_MS = 1000,
   PAIRS_TERMINATE_MS = 2000,
-  PAIRS_SHUTDOWN_MS = 5000, /* the default of a spec */
+  PAIRS_SHUTDOWN_MS = 5000, /* the default of a spec; a transient child has "infinity" */
   PAIRS_NODES = 3,
   PAIRS_MOST_INSTANCES = 128,
   PAIRS_MOST_EVENTS = 4

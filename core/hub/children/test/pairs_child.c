@@ -139,7 +139,8 @@ static void check_kill(pairs_history *y, const pairs_instance *x) {
   bool is_outdated = x->is_fenced || (keeps_state && !x->has_served);
   bool is_overdue = x->signalled_at && pairs_now(y) - x->signalled_at >= PH_MS(PAIRS_SHUTDOWN_MS);
   bool is_stuck = is_saving(y, x->kid); /* it has not read the signal, whose time is unknown here */
-  if (!must_go && !is_outdated && !is_overdue && !is_stuck)
+  bool may_be_late = !y->s->shutdown && (is_overdue || is_stuck);
+  if (!must_go && !is_outdated && !may_be_late)
     pairs_fail(y, "an instance is killed before its `shutdown` has passed");
 }
 

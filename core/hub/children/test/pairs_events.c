@@ -177,7 +177,13 @@ static bool stop(pairs_history *y) {
   return true;
 }
 
-/* ---- Faults of start functions */
+/* ---- Faults of callbacks */
+
+static bool fail_captures(pairs_history *y) {
+  if (!y->config.has_handover || pairs_is_durable(y)) return false;
+  y->s->captures_fail_until = pairs_now(y) + PH_MS(REFUSAL_MS);
+  return true;
+}
 
 static bool refuse_starts(pairs_history *y) {
   y->refuses_until = pairs_now(y) + PH_MS(REFUSAL_MS);
@@ -260,6 +266,7 @@ const pairs_event pairs_events[] = {
     {"new_spec", give_new_spec},
     {"stop", stop},
     {"refused_start", refuse_starts},
+    {"failed_capture", fail_captures},
     {"hung_start", hang_next_start},
     {"second_move", move_again},
     {"move_back", move_back},

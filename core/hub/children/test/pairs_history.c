@@ -132,6 +132,7 @@ static void create_cluster(pairs_history *y) {
   hs_init_sized(s, 1, PAIRS_NODES, 1);
   s->hooks = pairs_hooks(y);
   s->durable = pairs_is_durable(y);
+  s->shutdown = config->restart == PH_RESTART_TRANSIENT ? "infinity" : NULL;
   if (config->storage >= PAIRS_PLAIN_IN_DATABASE) hs_database(s, 1);
   snprintf(migration, sizeof migration, "%s handover=%s max_defer_time=%d",
            config->is_hot ? "hot_swap" : "cold_swap", config->has_handover ? "true" : "false",
