@@ -154,6 +154,12 @@ bool ph__reads_in_vain(const ph_child *c) {
   return s && s->readers && cannot_claim(c->hub, s);
 }
 
+/* Only a handle that was fenced before it opened is opened again for the same instance. */
+static bool has_lost_register(const ph_saver *s) {
+  if (s->handle.state == PH_HANDLE_FENCED) return s->was_open;
+  return s->handle.state == PH_HANDLE_SUPERSEDED || s->handle.state == PH_HANDLE_DELETED;
+}
+
 int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
   ph_hub *h = c->hub;
   ph_saver *s = ph__saver_of(c);
@@ -161,7 +167,7 @@ int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
   if (is_closed(s) && open_register(h, c)) return PH_ENOMEM;
   s = ph__saver_of(c);
   s->only_holds = false;
-  if (s->handle.state > PH_HANDLE_OPEN && s->was_open) return PH_EEXIT;
+  if (has_lost_register(s)) return PH_EEXIT;
   if (!ph__saver_can_read(s) && ph__is_known_ruined(c->row)) return PH_ERUINED;
   if (!ph__saver_can_read(s)) return ph__saver_await_value(s, waiter) ? PH_ENOMEM : PH_EAGAIN;
   if (!state) return 0;
@@ -442,6 +448,7 @@ void ph__saved_look(ph_hub *h, ph_child *c) {
     break;
   }
   ph__last_callback_review(h, c);
+  if (has_lost_register(s)) ph__saver_fail_readers(s, PH_EEXIT);
   if (ph__reads_in_vain(c)) ph__saver_fail_readers(s, PH_EINCOMPATIBLE);
   ph__sleep_look(c);
   if (s->waits) look_at_waiting(c, s);

@@ -147,6 +147,14 @@ static bool changes_spec(const ph_row *r, const ph_spec *spec) {
   return r->live->spec != spec;
 }
 
+/* A claim that finds another spec in the database ends the start. The instance could then neither
+ * save nor commit its own end. */
+static bool awaits_claim(const ph_hub *h, const ph_child *c) {
+  const ph_saver *s = ph__saver_of(c);
+  bool holds_row = s && s->handle.state == PH_HANDLE_OPEN;
+  return h->cfg.database && c->proc && !holds_row;
+}
+
 static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   ph_row *r = ph_hub_find(h, q->id, q->id_len);
   int err = check(h, r, q->spec);
@@ -154,6 +162,7 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   if (!err && changes_spec(r, q->spec)) {
     *why = spec_refusal(r->live, q->spec);
     if (*why) return PH_ESPEC;
+    if (r->child && awaits_claim(h, r->child)) return PH_EAGAIN;
     err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);
   }
   if (!err && r->child) ph__restart_here(h, r->child, PH_MANNER_PLAIN);

@@ -123,6 +123,21 @@ static void all_pairs_of_one_configuration_keep_the_rules(void **state) {
   conclude();
 }
 
+/* The first event comes at each point, because a change of the code shifts the points. */
+static void a_new_spec_waits_for_the_claim_of_a_moved_child(void **state) {
+  (void)state;
+  enum { HOT_TRANSIENT_IN_DATABASE = 26 };
+  const char *const firsts[] = {"first_save", "slow_finish"};
+  int points = play(&(pairs_plan){.config = HOT_TRANSIENT_IN_DATABASE}).points;
+  for (size_t i = 0; i < sizeof firsts / sizeof *firsts; i++)
+    for (int point = 0; point <= points; point++)
+      (void)play(
+          &(pairs_plan){.config = HOT_TRANSIENT_IN_DATABASE,
+                        .count = 2,
+                        .steps = {{event_named(firsts[i]), point}, {event_named("new_spec"), 0}}});
+  conclude();
+}
+
 static void the_given_history_keeps_the_rules(void **state) {
   (void)state;
   replay(getenv("HISTORY"));
@@ -130,7 +145,9 @@ static void the_given_history_keeps_the_rules(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest sample[] = {cmocka_unit_test(sampled_histories_keep_the_rules)};
+  const struct CMUnitTest sample[] = {
+      cmocka_unit_test(sampled_histories_keep_the_rules),
+      cmocka_unit_test(a_new_spec_waits_for_the_claim_of_a_moved_child)};
   const struct CMUnitTest all[] = {cmocka_unit_test(all_pairs_of_one_configuration_keep_the_rules)};
   const struct CMUnitTest one[] = {cmocka_unit_test(the_given_history_keeps_the_rules)};
   signal(SIGABRT, name_aborted_history);
