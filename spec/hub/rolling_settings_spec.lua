@@ -7,9 +7,13 @@ local function start_hub(config, factor)
   local counter = {}
   package.loaded.counter = counter
   function counter.start(first) return phub.gen_server.start_link(counter, first) end
-  function counter.init(first) return { n = first or 0 } end
+  function counter.init(first)
+    if first == "saved" then return { n = phub.process.saved() or 0, saves = true } end
+    return { n = first or 0 }
+  end
   function counter.handle_call(state, by)
     state.n = state.n + by
+    if state.saves then assert(phub.process.save(state.n)) end
     return state.n
   end
   config.hub_id = "h"
@@ -91,5 +95,45 @@ describe("a list of static children without a version", function()
     assert.equal(0, warnings_after(spec "a", spec "b"))
     assert.equal(0, warnings_after(spec "a", spec "b", spec "c"))
     assert.equal(0, warnings_after())
+  end)
+end)
+
+describe("a change to replication", function()
+  local SAVERS = 6
+
+  local function start_children(child)
+    for i = 1, SAVERS do
+      child.id = "s" .. i
+      assert(phub.call("h", child, 7))
+    end
+    assert(phub.call("h", spec "plain", 0))
+  end
+
+  local function instances(id) return #phub.get_pids("h", id) end
+
+  local function play(child)
+    local cluster <close> = start_cluster {}
+    cluster[1]:run(start_children, child)
+    cluster:sleep(3000)
+    roll(cluster, {}, 2)
+    assert.is_true(count_warnings(cluster, "replication is suspended") > 0)
+    cluster[2]:kill()
+    cluster:sleep(60000)
+    for i = 1, SAVERS do
+      assert.equal(8, cluster[1]:run(function() return assert(phub.call("h", "s" .. i, 1)) end))
+      assert.equal(1, cluster[1]:run(instances, "s" .. i))
+    end
+    assert.equal(1, cluster[1]:run(instances, "plain"))
+    cluster[1]:run(function()
+      for i = 1, SAVERS do assert(phub.stop_child("h", "s" .. i)) end
+    end)
+    cluster:sleep(20000)
+    assert.equal(2, cluster[1]:run(instances, "plain"))
+  end
+
+  it("waits while the hub has durable children", function() play(spec("s", { durable = true })) end)
+
+  it("waits while the hub has children that use process.save", function()
+    play { start = { "counter", "start", { "saved" } } }
   end)
 end)

@@ -9,10 +9,26 @@
 
 #include "hub/internal.h"
 
+/* A saved state has one writer. Such children can stem from the time before the present strategy.
+ * All members know them, and so come to the same result. */
+bool ph__must_stay_single(const ph_hub *h) {
+  const size_t *savers = h->registry.savers;
+  return savers[PH_IS_DURABLE] > 0 || (savers[PH_SAVES_ITSELF] > 0 && ph__redundancy(h)->is_fixed);
+}
+
 void ph__copies_ask(ph_hub *h) {
-  h->placement.asking = true;
-  h->placement.copies = ph__redundancy(h)->copies(ph__self(h, PH_REDUNDANCY));
-  h->placement.asking = false;
+  ph_placement *p = &h->placement;
+  p->asking = true;
+  size_t wanted = ph__redundancy(h)->copies(ph__self(h, PH_REDUNDANCY));
+  p->asking = false;
+  bool is_suspended = wanted > 1 && ph__must_stay_single(h);
+  if (is_suspended && !p->suspends_replication)
+    ph_logf(h->env, PH_LOG_WARN,
+            "hub %s: replication is suspended: each child has one instance for as long as the hub "
+            "has children that save their state",
+            h->id);
+  p->suspends_replication = is_suspended;
+  p->copies = is_suspended ? 1 : wanted;
 }
 
 size_t ph__homes(ph_hub *h, const ph_row *r, ph_member *const **out) {

@@ -25,6 +25,7 @@ typedef struct ph_placement {
   ph_member **by_age;         /* the nodes of the ring, first the one whose hub has run longest */
   bool spares_drained; /* some members are not drained, so the drained ones are not in the ring */
   size_t copies;       /* instances that each child is to have; SIZE_MAX: one on each node */
+  bool suspends_replication; /* `copies` is 1 only because of ph__must_stay_single */
 
   ph_reserve reserve;
   ph_newcomers newcomers;
@@ -80,7 +81,8 @@ void ph__answers_free(ph_hub *h);
 bool ph__answers_look(ph_hub *h);
 
 /* ---- copies.c */
-void ph__copies_ask(ph_hub *h); /* how many there are to be */
+void ph__copies_ask(ph_hub *h);             /* how many there are to be */
+bool ph__must_stay_single(const ph_hub *h); /* True if children save, whatever the factor. */
 /* The nodes where the child belongs, in the strategy's order: as many as there are to be instances,
  * or nodes. The array is good until the next call. */
 size_t ph__homes(ph_hub *h, const ph_row *r, ph_member *const **out);

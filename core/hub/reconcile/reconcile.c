@@ -181,8 +181,27 @@ static void check_pass(ph_hub *h, ph_row *r) {
     (void)!ph__own_pin(h, r, 0); /* takes no memory */
 }
 
+static ph_saving saving_of(const ph_row *r) {
+  if (!r->live) return PH_SAVES_NOTHING;
+  if (r->live->spec->durable) return PH_IS_DURABLE;
+  return r->reg && ph__has_claims(r) ? PH_SAVES_ITSELF : PH_SAVES_NOTHING;
+}
+
+/* The first child that saves suspends replication, and the end of the last one resumes it. */
+static void count_saver(ph_hub *h, ph_row *r) {
+  const ph_placement *p = &h->placement;
+  ph_saving saving = saving_of(r);
+  if (saving == r->saving) return;
+  if (r->saving) h->registry.savers[r->saving]--;
+  r->saving = (uint8_t)saving;
+  if (r->saving) h->registry.savers[r->saving]++;
+  bool wants_several = p->copies > 1 || p->suspends_replication;
+  if (wants_several && p->suspends_replication != ph__must_stay_single(h)) ph_hub_ask_again(h);
+}
+
 static void look(ph_hub *h, ph_row *r) {
   if (PH_CHECKED) ph__check_row(h, r);
+  count_saver(h, r);
   if (r->child) ph__saved_look(h, r->child);
   ph__unattended_look(h, r);
   ph__batch_look(h, r);
