@@ -128,8 +128,8 @@ typedef struct ph_msg {
 } ph_msg;
 
 /* ph_msg.ref of an EXIT that a process has sent on purpose. That of a link's EXIT is 0. A hub may
- * replace either by a mark of its own. */
-enum { PH_SENT_SIGNAL = 2 };
+ * replace either by a mark of its own. PH_FINAL_SIGNAL ends a server, whoever its parent is. */
+enum { PH_SENT_SIGNAL = 2, PH_FINAL_SIGNAL = 3 };
 
 static inline bool ph_msg_hands_over(const ph_msg *m) {
   return m->cls == PH_C_CAPTURE || m->cls == PH_C_ALTER || m->cls == PH_C_MERGE;

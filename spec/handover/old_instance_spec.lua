@@ -6,6 +6,12 @@ local function setup(migration)
   local process = phub.process
   local child = { read = {} }
   function child.start_server() return phub.gen_server.start_link(child) end
+  function child.start_in_helper()
+    local pid
+    process.spawn(function() pid = phub.gen_server.start(child) end)
+    repeat process.sleep(1) until pid
+    return pid
+  end
   function child.init()
     process.trap_exit(true)
     return {}
@@ -54,6 +60,10 @@ for _, migration in ipairs { "hot_swap", "cold_swap" } do
   describe("after a handover with " .. migration, function()
     it("a server runs no callback but terminate, which can receive the rest", function()
       assert.same({ "terminate: late" }, read_after_handover(migration, "start_server"))
+    end)
+
+    it("so does a server whose parent is not the hub", function()
+      assert.same({ "terminate: late" }, read_after_handover(migration, "start_in_helper"))
     end)
 
     it("a plain process receives the signal first", function()

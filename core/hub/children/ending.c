@@ -74,7 +74,9 @@ int ph__instance_signal(ph_child *c, ph_bytes *reason) {
   ph_msg **at = begin_signal(c);
   int err = ph_signal(c->hub->sys, c->hub->pid, p->pid, reason, true);
   mark_signal(at);
-  if (is_urgent && p->mailbox.count > unread) put_last_first(p);
+  if (!is_urgent || p->mailbox.count == unread) return err;
+  put_last_first(p);
+  if (p->handover == PH_HANDS_CALLS) p->mailbox.head->ref = PH_FINAL_SIGNAL;
   return err;
 }
 

@@ -465,7 +465,7 @@ static const char *callback_of(lph_proc *lp, const ph_msg *m) {
   case PH_C_STOP:
     return lp->p->exactly_once ? "terminate" : NULL;
   case PH_C_EXIT:
-    return is_parents_signal(lp, m) ? NULL : "handle_info";
+    return m->ref == PH_FINAL_SIGNAL || is_parents_signal(lp, m) ? NULL : "handle_info";
   case PH_C_CAPTURE:
   case PH_C_SAVE:
     return "prepare_handover_state";
