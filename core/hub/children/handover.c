@@ -44,6 +44,7 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   if (!err && msg && m->step == PH_AWAITS_CAPTURE) {
     PH_ASSERT(!m->state);
     m->state = ph_bytes_new(h->env, msg->data, msg->len);
+    m->state_at = ph_now(h->env);
     m->is_reported = false;
     if (!m->state) err = PH_ENOMEM;
     if (m->state) ph__instance_handed_over(m->child);
@@ -393,6 +394,7 @@ void ph__state_give(ph_move *m) {
   int err;
   m->answered = false;
   if (m->child->proc->handover == PH_HANDS_CALLS) {
+    ph__state_age(m);
     err = call(m, PH_C_ALTER, m->state);
     if (!err) ph_hold(m->child->proc, false);
   } else {

@@ -64,10 +64,11 @@ typedef struct ph_move {
   uint64_t asked_at;
   uint64_t install_due; /* until when a refused state is retried, ns; 0: not refused on this node */
   ph_timer timer;
-  ph_bytes *state;  /* a packed value, maybe with that of its timers behind it; NULL: none */
-  ph_bytes *reason; /* why it fails */
-  uint64_t said;    /* the flush that tells the new place its last word */
-  ph_fence fence;   /* before TAKEN is sent; AWAITS_PREPARED: has the peer received the state? */
+  ph_bytes *state;   /* a packed value, maybe with that of its timers behind it; NULL: none */
+  uint64_t state_at; /* when the times that those timers have left were right, ns */
+  ph_bytes *reason;  /* why it fails */
+  uint64_t said;     /* the flush that tells the new place its last word */
+  ph_fence fence;    /* before TAKEN is sent; AWAITS_PREPARED: has the peer received the state? */
   uint8_t tries;
   uint8_t refusals;     /* by new places, since this node began to leave */
   bool is_reported;     /* the state counts as lost */
@@ -154,6 +155,10 @@ bool ph__has_sent_state(const ph_child *c);
 /* True if the child's process is no gen_server, and works with the state of a move that is not
  * over. */
 bool ph__has_taken_state(const ph_child *c);
+
+/* ---- aging.c */
+/* Subtracts the time since ph_move.state_at from the timers of the state, if there is one. */
+void ph__state_age(ph_move *m);
 
 /* ---- loss.c */
 /* True if only a handover would keep the state of the child's process. */

@@ -356,6 +356,7 @@ static int take_state(ph_hub *h, const ph_member *from, ph_move *m, const ph_mov
   if (m->state || m->step == PH_AWAITS_ACKS) return 0; /* a repetition */
   m->state = ph__moved_state(h, x);
   if (!m->state) return PH_ENOMEM;
+  m->state_at = ph_now(h->env);
   ph__own_fact(m->child)->since = x->since;
   const ph_fact *given = ph__fact_find(m->child->row, from);
   m->from_active = given && given->role;

@@ -67,7 +67,10 @@ static void speak(ph_move *m, ph_move_step step) {
   if (step == PH_AWAITS_READY) ph__move_says(m, PH_MOVE_BEGIN, NULL);
   m->insists = ph__is_merge(m) && ph__is_silent(ph__move_peer(m));
   bool merge = ph__is_merge(m) && !m->insists;
-  if (step == PH_AWAITS_PREPARED) ph__move_says(m, merge ? PH_MOVE_MERGE : PH_MOVE_STATE, m->state);
+  if (step == PH_AWAITS_PREPARED) {
+    ph__state_age(m);
+    ph__move_says(m, merge ? PH_MOVE_MERGE : PH_MOVE_STATE, m->state);
+  }
   if (step == PH_AWAITS_TAKEN) commit(m);
 }
 
