@@ -286,6 +286,7 @@ local function caller(name, raw, is_method)
       elseif getmetatable(args[i]) == Answer and not again then
         once = once + 1
         args[i] = function(...)
+          if loop.is_closed() then return end
           line_open(owner.line, -1)
           fn(...)
           changes(owner)

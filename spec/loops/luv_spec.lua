@@ -700,6 +700,31 @@ describe("phub.luv", function()
     end
   end)
 
+  it("ends programs well that have requests pending", function()
+    for _, first in ipairs { "phub", "luv" } do
+      for _, act in ipairs {
+        "pipe:write(DATA) pipe:shutdown()",
+        "pipe:write(DATA, function() end)",
+        "pipe:write(DATA) uv.new_timer():close()",
+        "uv.new_timer():start(0, 0, function() uv.await(uv.write, pipe, DATA) end)",
+      } do
+        local p = os_process.lua(([[
+          require %q
+          local phub = require "phub"
+          local uv, DATA = phub.luv, ("x"):rep(1024):rep(4096)
+          phub.process.spawn(function()
+            local pipe = uv.new_pipe()
+            pipe:open(uv.socketpair(nil, nil, { nonblock = true }, { nonblock = true })[1])
+            %s
+            uv.run()
+          end)
+          phub.process.sleep(20)
+          uv.new_timer():close()]]):format(first, act))
+        assert.same({ code = 0 }, p:wait(), act .. p.errors)
+      end
+    end
+  end)
+
   it("runs a program's loop in the main chunk, without polling", function()
     local p = os_process.lua [[
       local phub = require "phub"

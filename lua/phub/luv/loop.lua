@@ -51,13 +51,23 @@ local function drive()
   end
 end
 
+-- When Lua's state closes, luv frees its handles, and then calls back for the requests that this has cancelled. The guard is
+-- newer than the waker, so it is finalized before that one.
+local guard ---@type { is_closed: boolean }?
+local Guard = { __gc = function(self) self.is_closed = true end }
+
+--- Is Lua's state closing? Then no handle may be used, and no process runs any more.
+---@return boolean
+function loop.is_closed() return guard ~= nil and guard.is_closed end
+
 --- Something new may have to be watched or timed.
 function loop.stir()
   if not waker then
     waker = uv.new_async(function() end)
     waker:unref()
+    guard = setmetatable({ is_closed = false }, Guard)
     process.spawn(drive)
-  elseif asleep then
+  elseif asleep and not loop.is_closed() then
     waker:send() -- only the first one costs a system call
   end
 end
