@@ -140,6 +140,17 @@ describe("an exactly_once caller that fails after a refusal", function()
   end)
 end)
 
+describe("the gateway", function()
+  it("does not report a forwarded error as a call that has not run", function()
+    local of_call = require "phub.gateway.base.failure".of_call
+    local _, err = phub.gen_server.call("nobody", 1)
+    local proxy = { init = function() return {} end, handle_call = function() return phub.gen_server.refusing(err) end }
+    local pid = assert(phub.gen_server.start(proxy))
+    assert.same({ 503, 504 }, { of_call(err).status, of_call(select(2, phub.gen_server.call(pid, 1))).status })
+    assert(phub.gen_server.stop(pid))
+  end)
+end)
+
 describe("a process that is no server", function()
   it("refuses a call with gen_server.reply", function()
     local pid = phub.process.spawn(function()

@@ -14,7 +14,7 @@ local ASK_MS = 1000 -- a question is lost without notice when its link is reset
 ---@class phub.peer.job
 ---@field module string
 ---@field name string
----@field arguments any[]  with `n`
+---@field arguments { n: integer, [integer]: any }
 ---@field is_repeatable boolean  a replay of the caller's callback would request it again
 
 ---@param job phub.peer.job

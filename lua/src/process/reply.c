@@ -32,7 +32,8 @@ static int send_refusal(lph_ctx *ctx, lua_State *L, int idx, ph_ref from, char p
 }
 
 int lph_reply(lph_ctx *ctx, lua_State *L, int idx, ph_ref from) {
-  char path[LPH_PATH] = "reply";
+  char path[LPH_PATH];
+  memcpy(path, "reply", sizeof "reply"); /* an initialiser would clear the rest, for each reply */
   int err, unpacked;
   bool remote = ph_id_node(from) != PH_SELF;
   ph_msg *m = lph_msg(ctx, L, idx, PH_C_REPLY, remote, path, sizeof path, &err);

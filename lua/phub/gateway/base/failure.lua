@@ -72,7 +72,7 @@ function failure.of_call(err)
     return failure.did_not_run "the limit max_key_memory leaves no room for a new idempotency key"
   end
   if code == "busy" and err.limit == "outbox" then return failure.did_not_run "the actor's outbox is full" end
-  local status = STATUSES[code] or 504
+  local status = not err.forwarded and STATUSES[code] or 504 -- a call that forwards an error has run
   if code == "exit" and err.rolled_back then status = 500 end
   if code == "timeout" and err.waiting then status = 503 end
   local raised = type(err.reason) == "table" and err.reason[1] == "error" and err.reason[2]
