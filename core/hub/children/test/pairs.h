@@ -53,6 +53,7 @@ typedef struct pairs_instance {
   uint64_t signalled_at; /* when it has read the hub's exit signal, ns; 0: it has not */
   bool has_served;       /* it has been the child's instance, with the child's state */
   bool is_fenced;
+  bool predates_save;      /* it belongs to a hot move that has begun before the first save */
   const char *coming_exit; /* the reason with which its running callback will exit; NULL: none */
 } pairs_instance;
 

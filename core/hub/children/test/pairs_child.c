@@ -45,6 +45,7 @@ void pairs_begin_save(pairs_history *y, pairs_instance *x) {
   y->save.step = PAIRS_OPENS;
   y->save.instance = x->kid->serial;
   y->save.earlier_try = m && ph__is_departing(m) ? m->number : 0;
+  for (uint64_t i = 1; i <= y->s->kids; i++) y->instances[i].predates_save = i != x->kid->serial;
   set_busy(x->kid, true);
 }
 
@@ -103,9 +104,12 @@ static hs_slow_start plan_start(void *ctx, hs_node *n) {
 /* A try of a hot move that has begun before the first save cannot be made cold any more. */
 static void check_overlap(pairs_history *y, const hs_kid *k) {
   const ph_move *m = ph__move_of(pairs_child_on(y, k->n->host));
-  bool is_earlier_try = m && y->save.earlier_try && m->number == y->save.earlier_try;
-  bool saves = pairs_is_durable(y) || (y->save.step == PAIRS_SAVED && !is_earlier_try);
-  if (saves && y->s->running > 1) pairs_fail(y, "a child that saves has two processes");
+  instance_of(y, k)->predates_save = m && y->save.earlier_try && m->number == y->save.earlier_try;
+  if (!pairs_is_durable(y) && y->save.step != PAIRS_SAVED) return;
+  int processes = 0;
+  for (uint64_t i = 1; i <= k->serial; i++)
+    processes += y->instances[i].kid && !y->instances[i].predates_save;
+  if (processes > 1) pairs_fail(y, "a child that saves has two processes");
 }
 
 static void begin_instance(pairs_history *y, hs_kid *k) {
