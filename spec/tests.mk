@@ -13,6 +13,7 @@
 #   make year [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [EVENTS=a,b] [TRACE=1] [SHRINK=seconds]   lives of an application
 #   make year-breakages [BREAKAGE=name] [ALL=1]   bugs that those lives have to find
 #   make plain [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [SKIP=a,b] [TRACE=1]   random programs over processes and hubs
+#   make moves [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [SKIP=a,b] [TRACE=1]   graceful moves, as children see them
 #   make pairs [SEED=s] [SAMPLE=n]   pairs of events in the life of a child that moves
 #   make fuzz SECONDS=n     libFuzzer on what comes from peers (fuzz-smoke, fuzz-corpus)
 #   make shapes mixed       compatibility with the previous release
@@ -25,7 +26,7 @@
 VALGRIND ?=
 .PHONY: test test-all durations ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
-DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year% plain,run cmocka test) \
+DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year% plain moves,run cmocka test) \
   $(call needed_by,otp,run otp) \
   $(call needed_by,objects fuzz% sim% shapes pairs,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
@@ -342,14 +343,15 @@ year: all
 year-breakages: all
 	@$(IN_TREE) $(LUA) spec/year/breakages/main.lua
 
-# Generated programs over the API of processes and hubs, on simulated nodes (spec/plain).
+# Generated programs over the API of processes and hubs, and graceful moves, on simulated nodes
+# (spec/plain, spec/moves).
 ASAN_LIBRARY = $(if $(filter clang,$(COMPILER)),libclang_rt.asan-$(shell uname -m).so,libasan.so)
 UNDER_ASAN = PHUB_MALLOC=libc ASAN_OPTIONS=detect_leaks=0 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 \
   LD_PRELOAD=$(shell $(CC) -print-file-name=$(ASAN_LIBRARY))
-.PHONY: plain
-plain: all
+.PHONY: plain moves
+plain moves: all
 	@$(IN_TREE) $(foreach v,SEED SEEDS,$(if $(filter command line,$(origin $(v))),PHUB_SPEC_$(v)='$($(v))')) \
-	  $(if $(filter address,$(SAN)),$(UNDER_ASAN)) $(LUA) spec/plain/main.lua
+	  $(if $(filter address,$(SAN)),$(UNDER_ASAN)) $(LUA) spec/$@/main.lua
 
 # What a cluster costs, and how that grows: a row for each NODES:CHILDREN of SCALE (doc/dev/scale.md)
 SCALE ?= 10:10000 100:10000 300:10000 1000:10000 10:1000000

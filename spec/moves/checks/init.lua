@@ -1,0 +1,37 @@
+-- Judges a journal: each child must have behaved like one server that never moved.
+local endings = require "spec.moves.checks.endings"
+local History = require "spec.moves.checks.history"
+local lineage = require "spec.moves.checks.lineage"
+local messages = require "spec.moves.checks.messages"
+local requests = require "spec.moves.checks.requests"
+local timers = require "spec.moves.checks.timers"
+local topics = require "spec.moves.checks.topics"
+
+local checks = {}
+
+local function judge_child(history)
+  requests.check_child(history)
+  local was_reset = history.child.turns_durable or (history.restart[1] and not history.child.durable)
+  if was_reset or not lineage.check(history) then return end -- the other rules presume one lineage
+  messages.check(history)
+  timers.check(history)
+  topics.check(history)
+  endings.check(history)
+end
+
+---@return string[]  the first failure of each rule, which begins with the rule's name
+function checks.judge(plan, journal)
+  local failures, has_failed = {}, {}
+  local function fail(rule, entry, format, ...)
+    if has_failed[rule] then return end
+    has_failed[rule] = true
+    local subject = entry.child or entry.node
+    table.insert(failures, ("%s: %s at %.1f ms: %s"):format(rule, subject, entry.at, format:format(...)))
+  end
+  local histories, node_entries = History.split(plan, journal, fail)
+  requests.check_drains(plan, node_entries.drain, fail)
+  for _, history in ipairs(histories) do judge_child(history) end
+  return failures
+end
+
+return checks

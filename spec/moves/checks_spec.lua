@@ -1,0 +1,100 @@
+-- The checks of `make moves` find the faults that they are meant for, in journals that are written by hand.
+local checks = require "spec.moves.checks"
+local plans = require "spec.moves.plan"
+local seed = require "spec.support.seed"
+
+local function message(number) return { sender = "s", number = number, key = "s #" .. number } end
+
+--- A child handles a cast, moves, and handles a timer, a publication and a call. The entries have names.
+local function new_history()
+  local function callback(at, instance, version, writer, handled)
+    return { kind = "callback", at = at, ended = at, instance = instance, version = version, writer = writer,
+      message = handled }
+  end
+  return {
+    plan = { latency = 0, version = 1, ids = { "c" }, children = { c = { traps = true, first_ms = 1000 } } },
+    old_init = { kind = "init", at = 0, instance = "old" },
+    sent_cast = { kind = "sent", at = 10, ended = 10, how = "cast", message = message(1), result = true },
+    cast = callback(11, "old", 0, nil, message(1)),
+    terminate = { kind = "terminate", at = 20, ended = 30, exited = 30, instance = "old", version = 1 },
+    new_init = { kind = "init", at = 40, instance = "new" },
+    topic = callback(50, "new", 1, "old", { op = "topic", topic = "room", publisher = "n1", serial = 1 }),
+    timer = callback(1000, "new", 2, "new", { op = "timer", name = "first" }),
+    sent_call = { kind = "sent", at = 2000, ended = 2002, how = "call", message = message(2), result = message(2) },
+    call = callback(2001, "new", 3, "new", message(2)),
+    final = { kind = "final", at = 3000, infos = {}, result = { born = 0, infos = {} } },
+  }
+end
+
+local function broken_rules(change)
+  local history, journal, rules = new_history(), {}, {}
+  change(history)
+  for _, entry in pairs(history) do
+    entry.child = entry.kind and entry.kind ~= "drain" and "c" or nil
+    if entry.kind then table.insert(journal, entry) end
+  end
+  table.sort(journal, function(a, b) return a.at < b.at end)
+  for i, failure in ipairs(checks.judge(history.plan, journal)) do rules[i] = failure:match "^[^:]+" end
+  return table.concat(rules, " ")
+end
+
+local FAULTS = {
+  ["blank-state"] = function(h) h.topic.version = 0 end,
+  ["lineage"] = function(h) h.timer.writer = "old" end,
+  ["interrupted"] = function(h)
+    h.cut = { kind = "callback", at = 12, instance = "old", version = 1, writer = "old", message = {} }
+  end,
+  ["message-twice"] = function(h) h.topic.message = message(1) end,
+  ["message-order"] = function(h) h.cast.message.number = 3 end,
+  ["message-lost"] = function(h) h.cast.message = {} end,
+  ["message-fails"] = function(h) h.sent_call.code = "exit" end,
+  ["false-reply"] = function(h) h.call.message = {} end,
+  ["timer-twice"] = function(h) h.plan.children.c.first_ms = nil end,
+  ["timer-early"] = function(h) h.plan.children.c.first_ms = 1100 end,
+  ["timer-late"] = function(h) h.timer.message = {} end,
+  ["timer-cancel"] = function(h)
+    h.topic.message = { op = "cancel_timer", name = "a" }
+    h.topic.was_running = true
+  end,
+  ["topic-lost"] = function(h) h.topic.message.serial = 2 end,
+  ["topic-order"] = function(h) h.topic.message.serial = 0 end,
+  ["topic-missed"] = function(h) h.topic.message.op = "topic_missed" end,
+  ["presence"] = function(h) h.final.result.infos.room = 1 end,
+  ["stay"] = function(h)
+    h.cast.message.op = "stay"
+    h.cast.message.name = "release"
+    h.cast.message.ms = 5000
+  end,
+  ["overlap"] = function(h) h.new_init.at = 25 end,
+  ["terminate-blank"] = function(h) h.terminate.version = 0 end,
+  ["terminate-cut"] = function(h) h.terminate.ended = nil end,
+  ["terminate-skipped"] = function(h) h.terminate = nil end,
+  ["stop-result"] = function(h) h.stop = { kind = "stop", at = 15, ended = 31, result = true } end,
+  ["restart-result"] = function(h) h.restart = { kind = "restart", at = 100, ended = 200, result = true } end,
+  ["migrate-result"] = function(h)
+    h.migrate = { kind = "migrate", at = 15, is_alone = true, result = true, target = "n2", after = "n2" }
+    h.placed = { kind = "placed", at = 100, place = "n1" }
+  end,
+  ["drain-result"] = function(h)
+    local counts = { moved = 1, forced = 0, kept = 0 }
+    h.drain = { kind = "drain", at = 15, node = "n1", is_alone = true, result = counts, gone = 0, kept = 1 }
+  end,
+  ["static-spec"] = function(h)
+    h.plan.children.c.static = true
+    h.final.spec = { durable = true }
+  end,
+}
+
+describe("the checks of graceful moves", function()
+  it("accept a move that the child does not notice", function() assert.equal("", broken_rules(function() end)) end)
+
+  for rule, change in pairs(FAULTS) do
+    it("report " .. rule, function() assert.equal(rule, broken_rules(change)) end)
+  end
+end)
+
+it("a plan without a feature differs in nothing else", function()
+  local plan = plans.draw(seed)
+  for _, child in pairs(plan.children) do child.tick_ms = nil end
+  assert.same(plan, plans.draw(seed, { ticks = true }))
+end)

@@ -1,0 +1,49 @@
+-- What the operator asks of a node. Each function gets its entry in the journal, and returns a result or nil, err.
+local draw = require "spec.plain.draw"
+local here = require "spec.moves.node.here"
+local phub = require "phub"
+
+local requests = {}
+
+function requests.place_of(id)
+  local _, instances = phub.child_lookup("main", id)
+  return (next(instances or {}))
+end
+
+function requests.leave()
+  here.is_leaving = true
+  return phub.node.stop()
+end
+
+function requests.drain(entry)
+  local before = phub.process_list("main", "local")
+  local counts, err = phub.drain("main", { timeout = entry.timeout })
+  entry.gone, entry.kept = 0, 0
+  for id in pairs(before) do
+    local place = requests.place_of(id)
+    if place == phub.node.self() then
+      entry.kept = entry.kept + 1
+    elseif place then
+      entry.gone = entry.gone + 1
+    end
+  end
+  return counts, err
+end
+
+function requests.undrain() return phub.undrain "main" end
+
+function requests.migrate(entry)
+  entry.before = requests.place_of(entry.child)
+  local ok, err = phub.migrate_child("main", entry.child, entry.target, { timeout = entry.timeout })
+  entry.after = requests.place_of(entry.child)
+  return ok, err
+end
+
+function requests.restart(entry) return phub.restart_child("main", entry.child, { timeout = here.CALL_TIMEOUT_MS }) end
+
+function requests.stop(entry)
+  phub.cast("main", entry.child, { op = "work", ms = draw.pick(0, 200) }) -- so the move may find the stop unread
+  return phub.gen_server.stop { hub = "main", child = entry.child }
+end
+
+return requests

@@ -1,0 +1,131 @@
+-- The children. Every callback writes to the journal which version of the state it has found, and makes the next one.
+local here = require "spec.moves.node.here"
+local phub = require "phub"
+
+local gen_server, process = phub.gen_server, phub.process
+
+local function instance() return tostring(process.self()):match "(%d+)>" .. "@" .. here.name end
+
+local function note(kind, state, message)
+  return here.note {
+    kind = kind, child = state.id, instance = instance(), version = state.version, writer = state.writer,
+    message = message,
+  }
+end
+
+local function ask(child) here.send(instance(), child.asks, "call", { is_from_child = true }) end
+
+local function subscribe(state, topic, info)
+  state.infos[topic] = info
+  phub.topic.subscribe(topic, { info = info, limit = 100000 })
+end
+
+-- ---- What a message asks for. `waits` run before the state changes, so an interrupted callback has had no effect.
+
+local waits, effects = {}, {}
+
+function waits.work(_, message) process.sleep(message.ms) end
+
+function waits.ask(state) ask(here.plan.children[state.id]) end
+
+function effects.set_timer(_, message) gen_server.timer(message.name, message.ms, { every = message.every }) end
+
+function effects.cancel_timer(_, message, entry) entry.was_running = gen_server.cancel_timer(message.name) ~= false end
+
+function effects.stay(state, message)
+  effects.set_timer(state, message)
+  process.stay(true)
+end
+
+function effects.timer(_, message)
+  if message.name == "release" then process.stay(false) end
+end
+
+function effects.subscribe(state, message) subscribe(state, message.topic, message.info) end
+
+function effects.unsubscribe(state, message)
+  state.infos[message.topic] = nil
+  phub.topic.unsubscribe(message.topic)
+end
+
+function effects.approve(_, message)
+  gen_server.reply(message.from, { key = message.approves })
+  message.from = nil -- the journal leaves the node
+end
+
+local function handle(state, message)
+  local entry = note("callback", state, message)
+  if waits[message.op] then waits[message.op](state, message) end
+  state.version = state.version + 1
+  state.writer = instance()
+  entry.ended = process.now()
+  if effects[message.op] then effects[message.op](state, message, entry) end
+end
+
+-- ---- Callbacks
+
+local server = {}
+
+function server.init(id)
+  local child = here.plan.children[id]
+  local state = { id = id, version = 0, born = process.now(), infos = {} }
+  note("init", state)
+  process.trap_exit(child.traps or false)
+  if child.first_ms then gen_server.timer("first", child.first_ms) end
+  if child.tick_ms then gen_server.timer("tick", child.tick_ms, { every = true }) end
+  if child.init_topic then subscribe(state, "init_topic", 0) end
+  if child.announces then process.send("greeter", process.self()) end
+  return state
+end
+
+function server.handle_call(state, message, from)
+  handle(state, message)
+  if message.op ~= "defer" then return { key = message.key, born = state.born, infos = state.infos } end
+  process.send_after(message.ms, process.self(), { op = "approve", from = from, approves = message.key })
+  return gen_server.noreply
+end
+
+server.handle_cast = handle
+
+function server.handle_info(state, message)
+  local tag, name, value = table.unpack(message)
+  if tag == "timer" then message = { op = tag, name = name } end
+  if tag == "topic" then message = { op = tag, topic = name, publisher = value.publisher, serial = value.serial } end
+  if tag == "topic_missed" then message = { op = tag, topic = name } end
+  handle(state, message)
+end
+
+function server.terminate(state)
+  local child, entry = here.plan.children[state.id], note("terminate", state)
+  local _ <close> = setmetatable({}, { __close = function() entry.exited = process.now() end }) -- also if killed
+  if child.asks and state.version > 0 then ask(child) end
+  if child.terminate_ms then process.sleep(child.terminate_ms) end
+  entry.ended = process.now()
+end
+
+local converting = {}
+for name, callback in pairs(server) do converting[name] = callback end
+
+function converting.prepare_handover_state(state)
+  local would_crash = here.plan.children[state.id].durable
+  if here.trouble() == "prepare" and not would_crash then error "trouble" end
+  return { wrapped = state }
+end
+
+function converting.alter_handover_state(_, handed)
+  if here.trouble() == "slow_alter" then process.sleep(math.random(2) == 1 and 200 or 3500) end
+  if here.trouble() == "alter" then error "trouble" end
+  return handed.wrapped
+end
+
+local function start(id)
+  local child = here.plan.children[id]
+  local trouble = not child.is_service and here.trouble()
+  if trouble == "start" then return nil, "trouble" end
+  if type(trouble) == "number" then process.sleep(trouble) end
+  local pid, err = gen_server.start_link(child.converts and converting or server, id)
+  if child.start_waits_ms then process.sleep(child.start_waits_ms) end
+  return pid, err
+end
+
+return { start = start }
