@@ -68,7 +68,7 @@
   X(NOTARGET, 67, "no_target_nodes", "no other node can take the children")                        \
   X(UNDRAINED, 68, "undrained", "undrain was called")                                              \
   X(NOMEMBER, 69, "node_not_found", "no such node of the hub takes children")                      \
-  X(STORAGEUSED, 70, "storage_in_use", "another hub uses this storage")                            \
+  X(STORAGEUSED, 70, "storage_in_use", "this storage cannot be used")                              \
   X(STORAGENEWER, 71, "storage_version", "a newer release has written this storage")               \
   X(DAMAGED, 72, "storage_damaged", "the storage is damaged")                                      \
   X(DISKFULL, 73, "storage_full", "the disk of the storage is full")                               \

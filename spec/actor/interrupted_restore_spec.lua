@@ -124,6 +124,22 @@ describe("an interrupted restore", function()
       site:check_restored()
     end
 
+    it("is reported as interrupted soon after a node has missed its last step", function()
+      local site <close> = restores.site(3, SEED)
+      local host = begin(site, 1)
+      site.cluster[3]:run(function()
+        local sessions = require "phub.backup.node.sessions"
+        local steps, use = require "phub.backup.node.directories".steps, sessions.use
+        function sessions.use(id, step, ...)
+          if step == steps.confirm or step == steps.finish then return nil, core.error("noconnection", "frozen") end
+          return use(id, step, ...)
+        end
+      end)
+      assert.not_equal(0, (simulated_command.finish(host)))
+      site.cluster:sleep(10000)
+      assert.matches("Stop all nodes, empty their directories", (select(2, site:command(1, "status"))))
+    end)
+
     for _, size in ipairs { 3, 5 } do
       it(("loses nothing on %d nodes"):format(size), function()
         math.randomseed(SEED, size)

@@ -300,6 +300,13 @@ describe("a storage", function()
     assert.matches("it belongs to the hub other", refused "storage_in_use")
   end))
 
+  it("is refused after an unfinished restore, for which no hub is blamed", inside(function()
+    assert(require "luv".fs_mkdir(path .. "/partial", tonumber("700", 8)))
+    local _, err = open(path)
+    assert.matches("a restore into it is unfinished", err.message)
+    assert.not_matches("another hub", err.message)
+  end))
+
   it("is refused where it cannot be written", inside(function()
     folders.write(path .. "/file", "")
     local _, err = open(path .. "/file/below")

@@ -41,7 +41,8 @@ enum {
 static int take_lock(lph_db *db) {
   if (lph_lock_folder(db->path, &db->lock) == 0) return 0;
   return errno == EWOULDBLOCK
-             ? lph_db_fail(db, PH_ESTORAGEUSED, "it is locked; is the server already running?")
+             ? lph_db_fail(db, PH_ESTORAGEUSED,
+                           "another hub uses it, so it is locked; is the server already running?")
              : lph_db_system_error(db);
 }
 

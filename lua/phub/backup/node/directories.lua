@@ -253,6 +253,7 @@ function directories.stage(id, nodes, identity) return on_all(nodes, RESTORE_PAU
 ---@param identity integer
 ---@return true?, phub.error?
 function directories.restore(id, plan, identity)
+  local _ <close> = sessions.coordinate(id)
   local nodes = plan.nodes
   local ok, err = on_all(nodes, FOUNDING_MS + ANSWER_MS, id, "found")
   if not ok then return nil, err end

@@ -6,7 +6,7 @@ local monitors = require "phub.peer.monitors"
 
 local sessions = {}
 
-local IDLE_MS, POLL_MS = 60000, 1000
+local IDLE_MS, POLL_MS, ANSWER_MS = 60000, 1000, 2000
 local COORDINATED_IDLE_MS = 300000 -- longer than two steps of a restore on other nodes
 
 ---@class phub.backup.source
@@ -29,7 +29,10 @@ local COORDINATED_IDLE_MS = 300000 -- longer than two steps of a restore on othe
 ---@field users integer  questions that are being answered
 ---@field used_at number
 
+local IS_COORDINATED = "restore_is_coordinated"
+
 local open = {} ---@type table<string, phub.backup.session>
+local coordinated = {} ---@type table<string, true>  the ids of the restores that this node is carrying out
 
 ---@param id string
 local function close(id)
@@ -59,16 +62,40 @@ local function is_over(session)
   return session.is_released or idle_ms > IDLE_MS
 end
 
+ask.handle(IS_COORDINATED, function(_, id) return coordinated[id] ~= nil end)
+
+--- Counts the session as coordinated by this node until the result is closed.
+---@param id string
+---@return table
+function sessions.coordinate(id)
+  coordinated[id] = true
+  return setmetatable({}, { __close = function() coordinated[id] = nil end })
+end
+
+--- A node that was frozen misses the last step of a restore, and sees no node go down. So an idle session asks.
+--- A coordinator of 0.8.0 does not answer this question.
+---@param id string
+---@param session phub.backup.session
+---@return boolean
+local function has_coordinator_ended(id, session)
+  local node = session.coordinator
+  if not node or session.users > 0 or core.now() - session.used_at < POLL_MS then return false end
+  return ask.some({ node }, { IS_COORDINATED, id }, ANSWER_MS)[node] == false
+end
+
 ---@param id string
 ---@param session phub.backup.session
 local function watch(id, session)
-  local monitor = monitors.add(function(event, node)
-    if event ~= "nodedown" or node ~= session.coordinator then return end
+  local function lose_coordinator()
     session.coordinator = nil
     session.is_released = true
+  end
+  local monitor = monitors.add(function(event, node)
+    if event == "nodedown" and node == session.coordinator then lose_coordinator() end
   end)
   while open[id] == session do
-    if is_over(session) then close(id) end
+    if has_coordinator_ended(id, session) and session.coordinator then lose_coordinator() end
+    if open[id] == session and is_over(session) then close(id) end
     core.sleep(POLL_MS)
   end
   monitors.remove(monitor)
