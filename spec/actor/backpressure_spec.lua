@@ -38,6 +38,15 @@ function Box:chain(to, left)
   self:send(to, 1)
   if left > 1 then actor.after(20, "chain", to, left - 1) end
 end
+function Box:relay(to, left) actor.after(10, "prepare", to, left) end
+function Box:prepare(to, left) actor.after(10, "dispatch", to, left) end
+function Box:dispatch(to, left)
+  self:send(to, 1)
+  if left > 1 then actor.after(0, "relay", to, left - 1) end
+end
+function Box:plan(to, count) self:send(to, count) actor.after(100, "open_auction", to) end
+function Box:open_auction(to) self:send(to, 1) actor.after(1000, "close_auction") end
+function Box:close_auction() self.is_closed = true end
 function Box:await_sibling(other) assert(Box(other):get().n >= 25, "too early") self.n = self.n + 1 end
 
 -- Each hop of a route is { how, to, copies }.
@@ -193,7 +202,7 @@ describe("a full outbox", function()
     scene:check_nothing_has_failed()
   end)
 
-  for _, method in ipairs { "repeat_ticks", "chain" } do
+  for _, method in ipairs { "repeat_ticks", "chain", "relay" } do
     it("postpones the timers of " .. method .. ", and loses none", function()
       local scene <close> = start()
       scene:call("a", nil, method, "stuck", 5 * SHARE)
@@ -206,6 +215,14 @@ describe("a full outbox", function()
       scene:check_nothing_has_failed()
     end)
   end
+
+  it("delays no timer whose method casts nothing, although a paused one has set it", function()
+    local scene <close> = start()
+    scene:call("a", nil, "plan", "stuck", 3 * SHARE)
+    scene:sleep(1500)
+    assert.equal(3 * SHARE + 1, scene:outbox "a")
+    assert.is_true(scene:state "a".is_closed)
+  end)
 
   rule("23: lets accepted work through where waiting would close a cycle", {
     ["no search"] = { "delivery.backpressure", "deadlock.is_queue_in_cycle(self, pause.queue)", "false" },

@@ -74,10 +74,13 @@ end
 ---@param id string
 local function publish_gap(id) core.publish(notices.topic(id), { id = id, events = {}, bytes = 0, has_gap = true }) end
 
+local gap_reporters = {} ---@type table<phub.pid, phub.pid>  by the actor's process, which can outlive the actor
+
 --- A process that is killed loses the messages that wait for its commit, although that commit may succeed.
 ---@param pid phub.pid
 ---@param id string
 local function report_kill(pid, id)
+  local _ <close> = setmetatable({}, { __close = function() gap_reporters[pid] = nil end })
   core.monitor(pid)
   local reason = core.receive()[4]
   if reason == "killed" or reason == "noproc" then publish_gap(id) end
@@ -88,7 +91,7 @@ end
 ---@param batch phub.actor.batch
 local function publish(instance, batch)
   local pid, id = core.self(), batch.id
-  instance.gap_reporter = instance.gap_reporter or core.spawn_unheld(function() report_kill(pid, id) end)
+  gap_reporters[pid] = gap_reporters[pid] or core.spawn_unheld(function() report_kill(pid, id) end)
   batch.sender, batch.lacks_notice = pid, instance.owes_notice or nil
   if not core.publish(notices.topic(id), batch) then publish_gap(id) end
 end

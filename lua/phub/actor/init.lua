@@ -47,6 +47,7 @@ ask.handle("tail", function(...) return require "phub.actor.observe.tail".answer
 ask.handle("actor_history", function(...) return require "phub.actor.observe.history".answer(...) end)
 
 local ROUNDING_MS = 2 -- saved timers are rounded, and a method must not see an earlier time than it was set for
+local SAME_TIME_MS = 25 -- by which the due time of a timer may exceed the time that it was set for
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms
 local STEP_RULES = { limit = limits.rule, cancellable = schema.boolean, read_only = schema.boolean }
 local IN_1970 = "actor.at takes a time in ms since 1970, so %s means now. For a delay, use actor.after"
@@ -240,7 +241,14 @@ local function warn_of_ended_schedule(what, method)
   program.warn_once(place, ENDS_SCHEDULE, what, def.name, method)
 end
 
-local function set_timer(what, ms, offset, ...)
+-- True if the timer fires once, at that time.
+local function is_set_for(name, time)
+  local interval, _, due = core.server_running_timer(name)
+  return interval == 0 and due > time and due <= time + SAME_TIME_MS
+end
+
+-- `ms` is a delay for "after", and a time for "at".
+local function set_timer(what, ms, ...)
   if type(ms) ~= "number" or ms ~= ms then
     mistakes.raise('actor.%s: milliseconds expected, got %s: write actor.%s(ms, "method")', what, schema.show(ms), what)
   end
@@ -251,14 +259,16 @@ local function set_timer(what, ms, offset, ...)
   if not migration.current() then dropped.note_timer(name, ...) end
   local trace = hub.is_traced and once.trace()
   if trace then note = timer_names.add_traceparent(note, trace_headers.traceparent(trace)) end
-  core.server_noted_timer(name, math.max(0, math.ceil(ms + 0.0 + offset + ROUNDING_MS)), nil, note)
+  local delay = what == "at" and ms + 0.0 - once.timer_time() or ms + 0.0
+  local keeps_due = what == "at" and is_set_for(name, ms + 0.0)
+  core.server_noted_timer(name, math.max(0, math.ceil(delay + ROUNDING_MS)), nil, note, keeps_due)
 end
 
 --- Calls a method of this actor after `ms` milliseconds. Replaces a timer with the same method and arguments.
 ---@param ms number
 ---@param method string
 ---@param ... any
-function actor.after(ms, method, ...) set_timer("after", ms, 0, method, ...) end
+function actor.after(ms, method, ...) set_timer("after", ms, method, ...) end
 
 --- The same at a time in ms since 1970. A time in the past means now.
 ---@param time number
@@ -272,7 +282,7 @@ function actor.at(time, method, ...)
   if type(time) == "number" and time > 0 and time < SECONDS_FROM and now >= SECONDS_BELOW then
     program.advise(program.place(), IN_1970, time)
   end
-  set_timer("at", time, -now, method, ...)
+  set_timer("at", time, method, ...)
 end
 
 --- Calls a method of this actor repeatedly. Setting the same schedule again keeps the due time.

@@ -23,6 +23,7 @@ local program = require "phub.internal.program"
 local readers = require "phub.actor.readers"
 local recent_errors = require "phub.inspect.recent_errors"
 local records = require "phub.actor.state.records"
+local refusal_log = require "phub.internal.refusal_log"
 local registry = require "phub.actor.base.registry"
 local schedules = require "phub.actor.timers.schedules"
 local rows = require "phub.actor.state.rows"
@@ -152,8 +153,7 @@ local function run_unanswered(instance, message)
   local reason = run(instance, message).reason
   if reason == nil then return end
   local _, id = core.once_child()
-  core.log("warn",
-    ("hub %s: child %s has refused %s: %s"):format(registry.HUB, id, messages.describe(message), core.text(reason)))
+  refusal_log.add(registry.HUB, id, message[1], messages.describe(message), core.text(reason))
 end
 
 local function timer_message(event)
@@ -161,22 +161,21 @@ local function timer_message(event)
   return is_timer and users.translate(timer_names.decode(event[2], (schedules.read_note(event[3])))) or nil
 end
 
--- A replay completes its run, but must not undo what migrate_state has done to the schedule.
-local function check_timer(instance, event)
-  local is_unchanged = schedules.is_unchanged(event[2], event[3])
-  instance.outdated_timer = not is_unchanged and event or nil
-  return is_unchanged
+local function timer_replayed(instance, event, fired_at)
+  instance.replayed_timer = { event = event, fired_at = fired_at }
 end
 
+-- A replay completes its run, but must not undo what migrate_state has done to the schedule.
 local function renew(instance, event)
-  local outdated = instance.outdated_timer
-  if outdated and outdated[2] == event[2] and outdated[3] == event[3] then return end
-  schedules.renew(event[2], event[3])
+  local name, note, replayed = event[2], event[3], instance.replayed_timer
+  local is_replayed = replayed and replayed.event[2] == name and replayed.event[3] == note
+  if not is_replayed then return schedules.renew(name, note) end
+  if replayed.fired_at then schedules.renew(name, note, replayed.fired_at) end
 end
 
 local function handle_info(instance, event)
   local message = timer_message(event)
-  if not message then return end
+  if not message then return mistakes.warn_of_message(instance.def, event) end
   renew(instance, event)
   run_unanswered(instance, message)
 end
@@ -335,7 +334,10 @@ end
 ---@return table
 function server.module(def)
   local module = {
-    init = function() return context.new(def) end,
+    init = function()
+      core.once_set_actor()
+      return context.new(def)
+    end,
     handle_call = run,
     handle_cast = run_unanswered,
     handle_info = handle_info,
@@ -352,7 +354,7 @@ function server.module(def)
     run_began = run_began,
     run_saved = run_saved,
     run_failed = run_failed,
-    check_timer = check_timer,
+    timer_replayed = timer_replayed,
     timer_discarded = timer_discarded,
     may_change_from = false,
     set_saved_state = set_saved_state,

@@ -18,6 +18,7 @@ local retries = require "phub.once.replay.retries"
 local runs = require "phub.once.base.run"
 local server_advice = require "phub.internal.server_advice"
 local taps = require "phub.internal.taps"
+local timers = require "phub.once.effects.timers"
 local values = require "phub.once.base.values"
 
 local callback = {}
@@ -95,6 +96,7 @@ local function pack_marked(self, run)
   local packed, has_changed = ending.NO_STATE, false
   if not (run.ends and self.exactly_once) then packed, has_changed = self:pack_state() end
   if run.restored then has_changed = packed ~= run.restored end
+  if #run.timers > 0 and core.once_timers_differ() then run.has_acted = true end
   if not run.is_stopping and ending.is_empty(self) then
     run.ends = true
     run.reason = "normal"
@@ -184,10 +186,13 @@ local function discard(self, message, cause)
   self:save((self:pack_state()))
 end
 
--- The saved timer is still due, unless a migration has cancelled or replaced it since it fired.
-local function skip_timer(self, message)
-  if not self.host.check_timer(self.state, core.once_unpack(message.body)) then return end
-  core.once_skip_timer(message.timer)
+local function complete(self, head)
+  if head.abandoned then return discard(self, head.message, head.refusal) end
+  if cancels.ends_suspension(self) then return discard(self, head.message, cancels.error()) end
+  failure.suspended[self] = head.error and true or nil
+  if head.error then require "phub.once.suspensions".publish(failure.suspended) end
+  retries.forget_failure(self)
+  return callback.run(self, head.message, core.once_unpack(head.message.body))
 end
 
 --- Runs the callback of the journal again, or discards it if it was abandoned.
@@ -198,13 +203,10 @@ function callback.replay(self)
   local obstacle = self.journal.unreadable or self.host.obstacle(self.state, head.message.origin)
   if obstacle and not head.abandoned then return holds.suspend(self, obstacle) end
   failure.restarting[values.address(self.hub, self.id)] = nil
-  if head.message.timer then skip_timer(self, head.message) end
-  if head.abandoned then return discard(self, head.message, head.refusal) end
-  if cancels.ends_suspension(self) then return discard(self, head.message, cancels.error()) end
-  failure.suspended[self] = head.error and true or nil
-  if head.error then require "phub.once.suspensions".publish(failure.suspended) end
-  retries.forget_failure(self)
-  return callback.run(self, head.message, core.once_unpack(head.message.body))
+  timers.begin_replay(self)
+  local exit = complete(self, head)
+  if not exit then core.once_order_timers() end
+  return exit
 end
 
 return callback

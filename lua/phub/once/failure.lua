@@ -13,6 +13,7 @@ local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
 local keys = require "phub.once.delivery.keys"
+local refusal_log = require "phub.internal.refusal_log"
 local retries = require "phub.once.replay.retries"
 local values = require "phub.once.base.values"
 
@@ -85,7 +86,10 @@ local function log_failure(self, message, reason, refusal)
   local text, is_own = message.callback, false
   if message.body then text, is_own = entries.text(message.body, self.host.describe_message) end
   local what = is_own and text or message.callback
-  if refusal then return self:log("warn", ("has refused %s: %s"):format(what, tostring(refusal))) end
+  if refusal then
+    local method = message.body and self.host.method_of(core.once_unpack(message.body)) or message.callback
+    return refusal_log.add(self.hub, self.id, method, what, tostring(refusal))
+  end
   self:log("error", ("has failed in %s: %s%s"):format(what, core.text(reason), traceback_of(reason)))
 end
 

@@ -305,7 +305,7 @@ static int pack_state(lua_State *L) {
   const ph_bytes *saved = rare_of(lp)->saved;
   bool is_same = saved && ph_same(saved->data, saved->len, ph_buf_at(b), ph_buf_size(b));
   push_packed(L, b);
-  lua_pushboolean(L, !is_same || !lph_timers_are_saved(lp));
+  lua_pushboolean(L, !is_same || lph_timers_differ(L, lp));
   return 2;
 }
 
@@ -485,9 +485,36 @@ static int has_timer(lua_State *L) {
   return push_boolean(L, lph_timer_is_running(L, own_server(L), lua_gettop(L)));
 }
 
+/* skip_timer(name, the wall time at which it has fired) */
 static int skip_timer(lua_State *L) {
   luaL_checktype(L, 1, LUA_TSTRING);
-  lph_timer_skip(L, own_server(L), 1);
+  lph_timer_skip(L, own_server(L), 1, (uint64_t)luaL_checkinteger(L, 2));
+  return 0;
+}
+
+/* saved_due(pid, name) -> the wall time of that timer as last saved; nothing if it has none */
+static int saved_due(lua_State *L) {
+  lph_proc *lp = live_server(L);
+  luaL_checktype(L, 2, LUA_TSTRING);
+  uint64_t due = lp ? lph_timer_saved_due(L, lp, 2) : 0;
+  return due ? push_unsigned(L, due) : 0;
+}
+
+static int timers_differ(lua_State *L) {
+  return push_boolean(L, lph_timers_differ(L, own_server(L)));
+}
+
+static int order_timers(lua_State *L) {
+  lph_timers_order(L, own_server(L));
+  return 0;
+}
+
+/* For the init of an actor's server. */
+static int set_actor(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_proc *lp = ctx->cur->proc;
+  if (!lp || !lph_foreign(ctx, lp)) return lph_raise(L, PH_ENOMEM, NULL);
+  rare_of(lp)->is_actor = true;
   return 0;
 }
 
@@ -581,6 +608,7 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_is_stopping", is_stopping},
                                      {"once_kind", kind},
                                      {"once_opening", opening},
+                                     {"once_order_timers", order_timers},
                                      {"once_pace", pace},
                                      {"once_pack", pack},
                                      {"once_pack_state", pack_state},
@@ -591,14 +619,17 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_restarts", restarts},
                                      {"once_roll_back", roll_back},
                                      {"once_save", save},
+                                     {"once_saved_due", saved_due},
                                      {"once_saved_state", saved_state},
                                      {"once_set_activity", set_activity},
+                                     {"once_set_actor", set_actor},
                                      {"once_set_ended", set_ended},
                                      {"once_set_idle", set_idle},
                                      {"once_set_successor", set_successor},
                                      {"once_skip_timer", skip_timer},
                                      {"once_start", start},
                                      {"once_start_of", start_of},
+                                     {"once_timers_differ", timers_differ},
                                      {"once_unpack", unpack},
                                      {"once_wrap_reading", lph_wrap_reading},
                                      {"check_new_state", check_new_state},

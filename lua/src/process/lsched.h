@@ -162,7 +162,11 @@ void lph_timer_add_note(lua_State *L, lph_proc *lp);
 uint64_t lph_timer_period(lua_State *L, lph_proc *lp, ph_msg *m);
 bool lph_timer_is_running(lua_State *L, lph_proc *lp, int name);
 /* The tick that is due has been handled by an earlier instance, which could not save that. */
-void lph_timer_skip(lua_State *L, lph_proc *lp, int name);
+void lph_timer_skip(lua_State *L, lph_proc *lp, int name, uint64_t fired);
+/* The wall time at which the timer is due as last saved; 0 if it is not saved as running. */
+uint64_t lph_timer_saved_due(lua_State *L, lph_proc *lp, int name);
+/* After a replay that has set timers in the past: lets all overdue ones fire in their order. */
+void lph_timers_order(lua_State *L, lph_proc *lp);
 void lph_timers_clear(lua_State *L, lph_proc *lp, int except); /* forgets all but that name */
 void lph_timers_end(lph_proc *lp);                             /* with the process */
 /* For a move: appends them to the packed state, unless the server has never had one. */
@@ -170,6 +174,8 @@ void lph_timers_pack(lua_State *L, lph_proc *lp, ph_buf *out);
 /* Passes those that have changed since the last save to ph_hub_record. Never raises. PH_ENOMEM */
 int lph_timers_save(lua_State *L, lph_proc *lp) PH_MUST_CHECK;
 bool lph_timers_are_saved(const lph_proc *lp);
+/* True if a timer was set since the last save and still runs, or if a saved one has ended. */
+bool lph_timers_differ(lua_State *L, lph_proc *lp);
 /* When the first one is due, as it is saved; UINT64_MAX: none runs. PH_ENOMEM */
 int lph_timers_earliest(lph_proc *lp, uint64_t *wall) PH_MUST_CHECK;
 /* The state of another instance is about to be taken over. What the callback for that does with

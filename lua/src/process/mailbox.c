@@ -4,6 +4,7 @@
 
 #include "preempt/pieces.h"
 #include "process/gate.h"
+#include "process/once.h"
 #include "process/outbox.h"
 #include "values/advice.h"
 
@@ -209,13 +210,19 @@ static ph_msg *take(const lph_proc *lp, const lph_task *t) {
   return m;
 }
 
+static bool is_actor(const lph_proc *lp) {
+  return lp->foreign && PH_CONTAINER(lp->foreign, lph_rare, foreign)->is_actor;
+}
+
 static bool waits_for_callback(const lph_proc *lp, const ph_msg *m) {
+  if (m->cls == PH_C_CALL || m->cls == PH_C_CAST) return is_actor(lp);
   if (m->cls == PH_C_STOP) return lp->module != NULL;
   return m->cls == PH_C_MARK || m->cls == PH_C_TIMER || m->cls == PH_C_SAVE || ph_msg_hands_over(m);
 }
 
-/* What a hub asks of a server, its timers and its stop wait until the callback that receives here
- * is over. Another process has handled all that it has looked at when it receives again. */
+/* What a hub asks of a server, its timers, its stop, and the calls and casts of an actor wait until
+ * the callback that receives here is over. Another process has handled all that it has looked at
+ * when it receives again. */
 static ph_msg *next_message(lph_proc *lp, lph_task *t) {
   ph_msg *m;
   while ((m = ph_unread(lp->p, lph_scanned(lp, t)))) {
@@ -231,6 +238,15 @@ static ph_msg *next_message(lph_proc *lp, lph_task *t) {
   return m;
 }
 
+/* True for a message of the exactly-once protocol, which only the server's dispatcher may take. */
+static bool is_envelope(lua_State *L, lph_ctx *ctx, ph_msg *m) {
+  bool may_be_one = m->cls == PH_C_INFO || m->cls == PH_C_CALL || m->cls == PH_C_CAST;
+  if (!may_be_one || lph_msg_push(ctx, L, m, false)) return false;
+  bool is_one = lph_is_envelope(ctx, L, -1);
+  lua_pop(L, 1);
+  return is_one;
+}
+
 enum { NO_MESSAGE = -1, SLICE_OVER = -2 };
 
 /* The number of results, or one of the above. Preemption cannot stop a match function, so it takes
@@ -240,6 +256,10 @@ static int scan_mailbox(lua_State *L, lph_ctx *ctx, lph_task *t, bool pauses) {
   bool match = !lua_isnil(L, 1);
   for (ph_msg *m; lp->p && (m = next_message(lp, t));) {
     if (stops(lp, m)) return stop_now(L, lp, take(lp, t));
+    if (lp->has_records && is_envelope(L, ctx, m)) {
+      t->scan = m;
+      continue;
+    }
     if (!match) return received(ctx, L, t, take(lp, t), false);
     t->asked = m;
     bool yes = matches(ctx, L, t, m), gone = !t->asked;

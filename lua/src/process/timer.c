@@ -2,7 +2,9 @@
  *
  * A server keeps a record of each name that it has used, in a table of its own. When a timer fires,
  * the mailbox gets a TIMER message, and only the one whose ref is in the record is handled. So what
- * was cancelled or set again never arrives, even if it had fired.
+ * was cancelled or set again never arrives, even if it had fired. The record of an ended timer
+ * keeps the next instance's init from setting it again. An actor's init sets none, so its save
+ * drops these.
  *
  * The records move with the state. Behind the packed state stands a map from names to [] for a
  * timer that is over, and [left] or [left, every] for others, in ms. One that has fired and was not
@@ -38,8 +40,10 @@ typedef struct record {
   uint64_t length;  /* ms that it was set for; UINT64_MAX: for ever, or unknown */
   uint64_t wall;    /* of a restored timer: when it is due by the wall clock, ms; else 0 */
   uint64_t latest;  /* of a restored timer: limit for `due`, in case the wall clock is behind */
+  uint64_t saved;   /* the wall time in its saved form; 0: it is not saved as running */
   uint32_t round;   /* lph_rare.round as it was last set or cancelled */
   uint32_t commits; /* lph_rare.commits as it was last set */
+  bool backdated;   /* a replay has begun it when it was overdue */
   bool init;        /* init has set it, as that of the next instance will */
   uint32_t over;    /* of others: lph_rare.age as the timer ended; 0: it has not */
 } record;
@@ -139,7 +143,7 @@ static void end(lua_State *L, lph_proc *lp, int name, record *r) {
   rare->running -= r->ref != 0;
   r->ref = 0;
   r->round = rare->round;
-  if (r->over || r->init) return;
+  if (r->over || r->init || rare->is_actor) return;
   r->over = rare->age;
   if (++rare->over == REMEMBERED) forget(L, lp);
 }
@@ -154,12 +158,11 @@ static uint64_t ms_left(const record *r, uint64_t now) {
   return r->due <= now ? 0 : (r->due - now - 1) / PH_MS(1) + 1;
 }
 
-/* 0, or an error: then nothing has changed. */
-static int begin(lua_State *L, lph_proc *lp, int name, record *r, uint64_t due, uint64_t every) {
+/* Replaces the timer's message by one that arrives at `due`. After an error nothing has changed. */
+static int post(lua_State *L, lph_proc *lp, int name, record *r, uint64_t due) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   ph_ref ref;
   int err;
-  mark_changed(L, lp, name);
   ph_msg *m = lph_msg(ctx, L, name, PH_C_TIMER, false, NULL, 0, &err);
   if (!m) return err;
   err = ph_send_after(ctx->sys, due, lp->p->pid, m, &ref);
@@ -170,16 +173,28 @@ static int begin(lua_State *L, lph_proc *lp, int name, record *r, uint64_t due, 
   m->ref = ref;
   if (lp->p->saves && due > ph_due(ctx->env, UNPACED_MS)) ph_pace_timer(ctx->sys, ref);
   if (r->ref) (void)ph_cancel_timer(ctx->sys, r->ref, NULL);
+  rare_of(lp)->running += r->ref == 0;
+  r->ref = ref;
+  return 0;
+}
+
+/* 0, or an error: then nothing has changed. */
+static int begin(lua_State *L, lph_proc *lp, int name, record *r, uint64_t due, uint64_t every) {
+  mark_changed(L, lp, name);
+  int err = post(L, lp, name, r, due);
+  if (err) return err;
   lph_rare *rare = rare_of(lp);
   if (r->over == rare->age) rare->over--;
   r->over = 0;
   r->round = rare->round;
-  rare->running += r->ref == 0;
-  r->ref = ref;
   r->due = due;
   r->every = every;
   r->wall = 0;
   return 0;
+}
+
+static uint64_t wall_of(const lph_proc *lp, const record *r) {
+  return r->wall ? r->wall : lph_wall_of(lph_proc_ctx(lp), r->due);
 }
 
 static uint64_t ns_of(uint64_t ms) {
@@ -205,28 +220,59 @@ static int by_due(const void *left, const void *right) {
   return a->place < b->place ? -1 : 1;
 }
 
-/* The records of the table on the top, sorted; owned. NULL: no memory. */
-static ranked *rank_records(lua_State *L, const ph_env *env, bool by_wall, uint32_t *count) {
-  *count = 0;
-  for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) ++*count;
-  ranked *all = ph_alloc(env, (*count + 1) * sizeof *all);
+static uint32_t count_records(lua_State *L) {
+  uint32_t count = 0;
+  for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) count++;
+  return count;
+}
+
+/* Lists the records of the table on the top in `all`, sorted. */
+static void sort_records(lua_State *L, const lph_proc *lp, bool by_wall, ranked *all) {
   uint32_t i = 0;
-  if (!all) return NULL;
   for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1), i++) {
     record *r = lua_touserdata(L, -1);
-    all[i] = (ranked){.due = by_wall ? r->wall : r->due, .place = i, .r = r};
+    all[i] = (ranked){.due = by_wall ? wall_of(lp, r) : r->due, .place = i, .r = r};
     all[i].name.p = lua_tolstring(L, -2, &all[i].name.n);
   }
-  qsort(all, *count, sizeof *all, by_due);
+  qsort(all, i, sizeof *all, by_due);
+}
+
+/* The same in an owned list. NULL: no memory. */
+static ranked *rank_records(lua_State *L, const lph_proc *lp, bool by_wall, uint32_t *count) {
+  *count = count_records(L);
+  ranked *all = ph_alloc(lph_proc_ctx(lp)->env, (*count + 1) * sizeof *all);
+  if (all) sort_records(L, lp, by_wall, all);
   return all;
+}
+
+void lph_timers_order(lua_State *L, lph_proc *lp) {
+  lph_ctx *ctx = lph_proc_ctx(lp);
+  if (!rare_of(lp) || !rare_of(lp)->running) return;
+  (void)push_records(L, lp);
+  uint32_t count = count_records(L);
+  ranked *all = lua_newuserdatauv(L, (count + 1) * sizeof *all, 0);
+  lua_insert(L, -2);
+  sort_records(L, lp, true, all);
+  bool is_disordered = false;
+  for (uint32_t i = 0; i < count; i++) is_disordered |= all[i].r->backdated;
+  uint64_t now = ph_now(ctx->env);
+  for (uint32_t i = 0; is_disordered && i < count; i++) {
+    record *r = all[i].r;
+    if (!r->ref || r->due > now) continue;
+    lua_pushlstring(L, all[i].name.p, all[i].name.n);
+    if (post(L, lp, lua_gettop(L), r, now)) luaL_error(L, "not enough memory");
+    lua_pop(L, 1);
+    ph_pace_timer(ctx->sys, r->ref);
+  }
+  lua_pop(L, 2);
 }
 
 /* ---- Restored timers ---- */
 
 /* The monotonic time at which the wall clock shows `wall`, but not later than `latest`. */
 static uint64_t due_by_wall(lph_ctx *ctx, uint64_t wall, uint64_t latest) {
-  uint64_t now = ph_now(ctx->env), wall_now = lph_wall_of(ctx, now);
-  uint64_t left = wall > wall_now ? ns_of(wall - wall_now) : 0;
+  uint64_t now = ph_now(ctx->env), present = lph_wall_of(ctx, now);
+  uint64_t left = wall > present ? ns_of(wall - present) : 0;
   return latest > now && left < latest - now ? now + left : latest;
 }
 
@@ -240,15 +286,31 @@ static int begin_by_wall(lua_State *L, lph_proc *lp, int name, record *r, uint64
   return 0;
 }
 
-/* Schedules the next tick in the phase of the saved one. A tick that fired at its limit, before its
- * wall time, stands for the nearest one, so a clock that is set back a little repeats no tick. */
-static int repeat_by_wall(lua_State *L, lph_proc *lp, int name, record *r) {
+static uint64_t wall_now(lph_ctx *ctx) {
+  return lph_wall_of(ctx, ph_now(ctx->env));
+}
+
+/* Begins a timer that was due `late` ms ago, as a replay finds out. */
+static int begin_overdue(lua_State *L, lph_proc *lp, int name, record *r, uint64_t late,
+                         uint64_t every) {
   lph_ctx *ctx = lph_proc_ctx(lp);
-  uint64_t every = r->every / PH_MS(1), now = lph_wall_of(ctx, ph_now(ctx->env));
-  uint64_t after = r->wall > now ? now + every / 2 : now;
+  lph_wall_refresh(ctx);
+  uint64_t now = wall_now(ctx);
+  r->backdated = true;
+  return begin_by_wall(L, lp, name, r, late < now ? now - late : 1, ph_now(ctx->env), every);
+}
+
+/* Schedules the first tick after the wall time `fired`, in the phase of the saved one. A tick that
+ * fired at its limit, before its wall time, stands for the nearest one, so a clock that is set back
+ * a little repeats no tick. */
+static int repeat_by_wall(lua_State *L, lph_proc *lp, int name, record *r, uint64_t fired) {
+  lph_ctx *ctx = lph_proc_ctx(lp);
+  uint64_t every = r->every / PH_MS(1);
+  uint64_t after = r->wall > fired ? fired + every / 2 : fired;
   uint64_t next = after - after % every + r->wall % every;
   if (next <= after) next += every;
-  uint64_t latest = lph_due(ctx, next - now > every ? next - now : every);
+  uint64_t latest = lph_due(ctx, next - fired > every ? next - fired : every);
+  r->backdated = next <= wall_now(ctx);
   return begin_by_wall(L, lp, name, r, next, latest, r->every);
 }
 
@@ -258,7 +320,7 @@ void lph_timers_stepped(lph_proc *lp) {
   if (ctx->closing || !lua_checkstack(L, 4)) return;
   lph_slot_push(ctx, L, rare_of(lp)->timers);
   uint32_t count;
-  ranked *all = rank_records(L, ctx->env, true, &count); /* without memory they stay as they are */
+  ranked *all = rank_records(L, lp, true, &count); /* without memory they stay as they are */
   for (uint32_t i = 0; all && i < count; i++) {
     record *r = all[i].r;
     if (!r->ref || !r->wall) continue;
@@ -281,7 +343,7 @@ static uint64_t next_due(const record *r, uint64_t now) {
 }
 
 static int repeat(lua_State *L, lph_proc *lp, int name, record *r) {
-  if (r->wall) return repeat_by_wall(L, lp, name, r);
+  if (r->wall) return repeat_by_wall(L, lp, name, r, wall_now(lph_proc_ctx(lp)));
   return begin(L, lp, name, r, next_due(r, ph_now(lph_proc_ctx(lp)->env)), r->every);
 }
 
@@ -338,13 +400,20 @@ bool lph_timer_is_running(lua_State *L, lph_proc *lp, int name) {
   return r && r->ref;
 }
 
-void lph_timer_skip(lua_State *L, lph_proc *lp, int name) {
+uint64_t lph_timer_saved_due(lua_State *L, lph_proc *lp, int name) {
+  (void)push_records(L, lp);
+  const record *r = find(L, name);
+  lua_pop(L, 1);
+  return r ? r->saved : 0;
+}
+
+void lph_timer_skip(lua_State *L, lph_proc *lp, int name, uint64_t fired) {
   (void)push_records(L, lp);
   record *r = find(L, name);
+  bool is_restored = r && r->ref && r->wall;
   if (r && r->ref && !r->every)
     cancel(L, lp, name, r);
-  else if (r && r->ref && (r->wall || r->due <= ph_now(lph_proc_ctx(lp)->env)) &&
-           repeat(L, lp, name, r))
+  else if (is_restored && repeat_by_wall(L, lp, name, r, fired))
     luaL_error(L, "not enough memory");
   lua_pop(L, 1);
 }
@@ -384,10 +453,6 @@ void lph_timers_end(lph_proc *lp) {
 
 /* ---- Saves ---- */
 
-static uint64_t wall_of(const lph_proc *lp, const record *r) {
-  return r->wall ? r->wall : lph_wall_of(lph_proc_ctx(lp), r->due);
-}
-
 /* Writes the record of a name, or removes it if r is NULL. The name and the note are on the top of
  * the stack. */
 static int save_timer(lua_State *L, lph_proc *lp, const record *r, ph_buf *b) {
@@ -420,11 +485,17 @@ static int save_timers(lua_State *L, lph_proc *lp, uint32_t names) {
   for (lua_pushnil(L); !err && lua_next(L, top + 2);) {
     lua_copy(L, -2, -1);
     lua_rawget(L, top + 1);
-    const record *r = lua_touserdata(L, -1);
+    record *r = lua_touserdata(L, -1);
     lua_pop(L, 1);
+    if (r) r->saved = r->ref ? wall_of(lp, r) : 0;
+    bool is_dropped = r && !r->ref && rare_of(lp)->is_actor;
     push_note(L, top + 1, top + 3);
-    err = save_timer(L, lp, r, &b);
+    err = save_timer(L, lp, is_dropped ? NULL : r, &b);
     lua_pop(L, 1);
+    if (err || !is_dropped) continue;
+    lua_pushvalue(L, top + 3);
+    lua_pushnil(L);
+    lua_rawset(L, top + 1);
   }
   lua_settop(L, top);
   ph_buf_deinit(&b);
@@ -434,6 +505,23 @@ static int save_timers(lua_State *L, lph_proc *lp, uint32_t names) {
 bool lph_timers_are_saved(const lph_proc *lp) {
   const lph_rare *rare = rare_of(lp);
   return !rare || !rare->timers || (rare->all_saved && !rare->changed);
+}
+
+bool lph_timers_differ(lua_State *L, lph_proc *lp) {
+  const lph_rare *rare = rare_of(lp);
+  if (!rare || !rare->changed) return false;
+  int top = lua_gettop(L);
+  bool differs = false;
+  (void)push_records(L, lp);
+  lph_slot_push(lph_proc_ctx(lp), L, rare->changed);
+  for (lua_pushnil(L); !differs && lua_next(L, top + 2); lua_pop(L, 1)) {
+    lua_copy(L, -2, -1);
+    lua_rawget(L, top + 1);
+    const record *r = lua_touserdata(L, -1);
+    differs = !r || r->ref || r->saved;
+  }
+  lua_settop(L, top);
+  return differs;
 }
 
 /* When the timer has to wake a sleeper. Its name and its record are on the top. The note of the
@@ -495,7 +583,7 @@ void lph_timers_pack(lua_State *L, lph_proc *lp, ph_buf *out) {
   uint32_t count;
   if (!rare || !rare->timers) return;
   (void)push_records(L, lp);
-  ranked *all = rank_records(L, env, false, &count);
+  ranked *all = rank_records(L, lp, false, &count);
   if (!all) out->oom = true;
   ph_w_map(out, count);
   for (uint32_t i = 0; all && i < count; i++) {
@@ -542,6 +630,7 @@ static int take(lua_State *L, lph_proc *lp, ph_reader *in, bool merges) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   r->commits = rare->commits;
   r->length = every ? every : wall ? length : left;
+  r->saved = wall;
   if (!wall) return begin(L, lp, name, r, lph_due(ctx, left), ns_of(every));
   int err = begin_by_wall(L, lp, name, r, wall, lph_due(ctx, r->length), ns_of(every));
   if (!err) ph_pace_timer(ctx->sys, r->ref); /* it may be overdue, together with many others */
@@ -619,14 +708,29 @@ static bool check_options(lua_State *L, int arg) {
   return every;
 }
 
+static uint64_t ms_overdue(lua_State *L, int arg) {
+  lua_Number late = -lua_tonumber(L, arg);
+  return late > 0 ? (uint64_t)ceil(fmin(late, 0x1p53)) : 0;
+}
+
+/* True if the timer at `name`, in the table on the top, has the note at `note`. */
+static bool has_note(lua_State *L, int name, int note) {
+  (void)push_note(L, lua_gettop(L), name);
+  bool is_equal = lua_rawequal(L, -1, note);
+  lua_pop(L, 1);
+  return is_equal;
+}
+
 /* (name, ms, options, note, keeps_due, first): with keeps_due, a running timer gets only the new
- * note. `first` is the time until the timer first fires, by default `ms`. */
+ * note. `first` is the time until the timer first fires, by default `ms`. It is negative for a
+ * timer that is overdue. */
 static int set_noted_timer(lua_State *L) {
   enum { NOTE = 4, KEEPS_DUE, FIRST };
   check_name(L);
   if (lua_isnoneornil(L, 2)) luaL_typeerror(L, 2, "number of milliseconds");
   uint64_t ms = lph_check_ms(L, 2, 0);
-  uint64_t first = lph_check_ms(L, FIRST, ms);
+  uint64_t late = ms_overdue(L, FIRST);
+  uint64_t first = late ? 0 : lph_check_ms(L, FIRST, ms);
   bool every = check_options(L, 3);
   if (every && !ms) luaL_argerror(L, 2, "a timer with every = true needs at least 1 ms");
   (void)luaL_optstring(L, NOTE, NULL);
@@ -638,9 +742,11 @@ static int set_noted_timer(lua_State *L) {
   if (lp->phase == LPH_G_INIT) r->init = true;
   r->commits = rare_of(lp)->commits;
   if (r->ref && lua_toboolean(L, KEEPS_DUE)) {
-    mark_changed(L, lp, 1);
+    if (!has_note(L, 1, NOTE)) mark_changed(L, lp, 1);
   } else {
-    int err = begin(L, lp, 1, r, lph_due(lph_proc_ctx(lp), first), every ? ns_of(ms) : 0);
+    uint64_t interval = every ? ns_of(ms) : 0;
+    int err = late ? begin_overdue(L, lp, 1, r, late, interval)
+                   : begin(L, lp, 1, r, lph_due(lph_proc_ctx(lp), first), interval);
     if (err) return lph_error(L, err, NULL);
     r->length = ms;
   }
@@ -650,18 +756,16 @@ static int set_noted_timer(lua_State *L) {
   return 1;
 }
 
-/* timer(name, ms[, { every = true }]) */
-static int set_timer(lua_State *L) {
-  if (lua_gettop(L) > 3) lua_settop(L, 3);
-  return set_noted_timer(L);
-}
-
 /* cancel_timer(name): the ms that were left, or false */
 static int cancel_timer(lua_State *L) {
   check_name(L);
   lph_proc *lp = check_server(L);
   (void)push_records(L, lp);
   record *r = find(L, 1);
+  if (!r && rare_of(lp)->is_actor) {
+    lua_pushboolean(L, 0);
+    return 1;
+  }
   if (!r) r = add(L, 1);
   bool goes_on = r->ref != 0;
   uint64_t left = ms_left(r, ph_now(lph_proc_ctx(lp)->env));
@@ -721,13 +825,15 @@ static int timer_unpack(lua_State *L) {
   return 1;
 }
 
-static int server_timer(lua_State *L) {
-  return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "timer", set_timer) : set_timer(L);
-}
-
 static int server_noted_timer(lua_State *L) {
   if (lph_is_journalled(lph_get(L))) return lph_intercept(L, "timer", set_noted_timer);
   return set_noted_timer(L);
+}
+
+/* timer(name, ms[, { every = true }]) */
+static int server_timer(lua_State *L) {
+  if (lua_gettop(L) > 3) lua_settop(L, 3);
+  return server_noted_timer(L);
 }
 
 static int server_cancel_timer(lua_State *L) {

@@ -25,9 +25,8 @@ local context = {}
 ---@field new_timers? table<string, string>  their methods by name, once the method has set one
 ---@field batch? phub.actor.batch  once the method has emitted an event
 ---@field owes_notice boolean  see phub.actor.notices
----@field gap_reporter? phub.pid  once this process has published events
 ---@field unpaced_bytes? integer  of the batches since the last wait for a commit, in phub.actor.events
----@field outdated_timer? table  the event of a replayed timer whose schedule a migration has changed
+---@field replayed_timer? { event: table, fired_at: integer? }  see phub.once.host
 ---@field ids? integer  how many ids of tasks or maps the method has made
 ---@field from? phub.once.from  of a hidden actor's call, unless its reply is deferred
 ---@field job? phub.actor.job  while the function of a task or an item runs

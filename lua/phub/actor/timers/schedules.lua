@@ -4,6 +4,7 @@
 -- runs. Its note ends with "@DUE ZONE EXPRESSION", where DUE is in ms since 1970.
 local core = require "phub.core"
 local mistakes = require "phub.actor.base.mistakes"
+local once = require "phub.once"
 local schema = require "phub.internal.schema"
 
 local schedules = {}
@@ -47,9 +48,11 @@ end
 
 local function cron_note(letters, schedule, due) return ("%s@%d %s"):format(letters or "", due, schedule.text) end
 
-local function set_cron(name, letters, schedule, due, keeps_due)
+-- `from` is the time at which the timer counts as set. In a replay, `due` may have passed since then.
+local function set_cron(name, letters, schedule, from, due, keeps_due)
   local note = cron_note(letters, schedule, due)
-  core.server_noted_timer(name, math.max(0, due - core.wall() + ROUNDING_MS), nil, note, keeps_due)
+  local fires_at = math.max(from, due + ROUNDING_MS)
+  core.server_noted_timer(name, fires_at - from, nil, note, keeps_due, fires_at - core.wall())
 end
 
 --- Sets the timer, which keeps its due time if it has this schedule already.
@@ -64,8 +67,9 @@ function schedules.set(name, letters, schedule)
   end
   ---@cast schedule phub.cron.schedule
   local _, due, text = schedules.read_note(note)
-  if text == schedule.text then return set_cron(name, letters, schedule, due, true) end
-  set_cron(name, letters, schedule, require "phub.cron".next(schedule, core.wall()))
+  local now = once.timer_time()
+  if text == schedule.text then return set_cron(name, letters, schedule, now, due, true) end
+  set_cron(name, letters, schedule, now, require "phub.cron".next(schedule, now))
 end
 
 --- True if the timer with this name repeats.
@@ -75,16 +79,6 @@ function schedules.is_set(name)
   local interval, note = core.server_running_timer(name)
   local _, due = schedules.read_note(note)
   return due ~= nil or (interval or 0) > 0
-end
-
---- Before a replay: false if the timer has lost the cron schedule with which it has fired, or has got another one.
----@param name string
----@param note? string  with which it has fired
----@return boolean
-function schedules.is_unchanged(name, note)
-  local _, due, text = schedules.read_note(note)
-  local _, saved_due, saved_text = schedules.read_note((select(2, core.server_running_timer(name))))
-  return due == saved_due and text == saved_text
 end
 
 --- The due time and the note of a cron schedule's first run after `time`. Raises if this node lacks the zone.
@@ -104,14 +98,16 @@ end
 --- Sets a timer that has fired again, if it has a cron schedule. Raises if this node lacks the zone.
 ---@param name string
 ---@param note? string
-function schedules.renew(name, note)
+---@param fired_at? integer  of a replayed timer
+function schedules.renew(name, note, fired_at)
   local letters, due, text = schedules.read_note(note)
   if not (due and text) then return end
   local cron, zone, fields = require "phub.cron", text:match "^(%S+) (.*)$"
   local schedule, problem = cron.new(fields, zone)
   if not schedule then error(("the schedule of %s: %s"):format(name, problem), 0) end
-  local now = core.wall()
-  set_cron(name, letters, schedule, cron.next(schedule, due - now < MOST_EARLY_MS and math.max(now, due) or now))
+  local now = fired_at or core.wall()
+  local after = due - now < MOST_EARLY_MS and math.max(now, due) or now
+  set_cron(name, letters, schedule, now, cron.next(schedule, after))
 end
 
 return schedules

@@ -82,9 +82,9 @@ DEFAULT.run_failed = nothing
 ---@type fun(state: any, raised: any): phub.error?
 DEFAULT.refusal_of = nothing
 
---- Before the replay of a timer: false if the saved timer is no longer the one that has fired.
----@type fun(state: any, event: table): boolean
-DEFAULT.check_timer = function() return true end
+--- Precedes the replay of a timer. `fired_at` is a wall time, and nil if a migration has cancelled or replaced the timer.
+---@type fun(state: any, event: table, fired_at: integer?)
+DEFAULT.timer_replayed = nothing
 
 --- The callback of a timer was abandoned or cancelled, or has raised a refusal.
 ---@type fun(state: any, event: table, cause: phub.error?)

@@ -83,7 +83,7 @@ local runs = {}
 ---@field unlogged_skip? string  see divergence.note_skip
 ---@field time? integer  what notes.time has returned last
 ---@field timed_at? integer  `waits` plus `sleeps` at that moment
----@field has_acted? boolean  it has changed a timer, or made a spawn, signal, start or stop
+---@field has_acted? boolean  it has made a spawn, signal, start or stop, or has returned with a changed timer
 ---@field was_empty? boolean  by the host's is_empty, before the callback
 ---@field restored? string  the packed state before the callback, if an earlier process has saved it
 ---@field skips_receipt? true  the message has not reached the program's code, and gets no receipt and no key

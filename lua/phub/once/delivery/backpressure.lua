@@ -12,6 +12,8 @@ local backpressure = {}
 ---@class phub.once.pause  of the sources that have added to one overfull queue, or to the full outbox
 ---@field queue? phub.once.queue
 ---@field sources table<string, true>
+---@field timer_methods table<string, true>  of the timers among them
+---@field later_timers table<string, true>  the names of the timers that those have set, directly or through others
 ---@field senders table<string, true>  the addresses of the children whose message has been turned back
 ---@field is_lifted? true  the queue waits for one of those children
 
@@ -82,17 +84,16 @@ end
 
 local function timer_source(name) return "timer " .. name end
 
+-- A plain server often numbers the timers of one operation.
+local function method_of_timer(self, name) return self.host.method_of { "timer", name } or (name:gsub("%d+", "")) end
+
 -- What brings the next run of this kind about.
----@param run phub.once.run
----@return string[]
-local function sources_of(self, run)
-  local message = run.message
-  if message.sender then return { child_source(self, message.sender, message.body) } end
-  if message.from and is_from_outside(message) then return { outside_source(self, message.body) } end
-  if not message.timer then return {} end
-  local sources = { timer_source(message.timer) }
-  for _, name in ipairs(run.timer_names) do table.insert(sources, timer_source(name)) end
-  return sources
+---@param message phub.once.input
+---@return string?
+local function source_of(self, message)
+  if message.sender then return child_source(self, message.sender, message.body) end
+  if message.from and is_from_outside(message) then return outside_source(self, message.body) end
+  return message.timer and timer_source(message.timer)
 end
 
 -- ---- Pauses
@@ -123,18 +124,34 @@ local function watch(self, name, pause)
 end
 
 ---@param queue? phub.once.queue
----@param sources string[]
-local function pause_sources(self, queue, sources)
+---@param run phub.once.run
+---@param source? string  of that run
+local function pause_source(self, queue, run, source)
   local name = queue and queue.name or WHOLE_OUTBOX
   self.pauses = self.pauses or {}
   local pause = self.pauses[name]
   if not pause then
-    pause = { sources = {}, senders = {} }
+    pause = { sources = {}, timer_methods = {}, later_timers = {}, senders = {} }
     self.pauses[name] = pause
     self:spawn(function() watch(self, name, pause) end)
   end
   pause.queue = queue
-  for _, source in ipairs(sources) do pause.sources[source] = true end
+  if source then pause.sources[source] = true end
+  if not run.message.timer then return end
+  pause.timer_methods[method_of_timer(self, run.message.timer)] = true
+  for _, timer in ipairs(run.timer_names) do pause.later_timers[timer] = true end
+end
+
+--- The run of a timer has set another one. A chain of timers is followed until it returns to a method that has cast.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param name string
+function backpressure.note_timer(self, run, name)
+  run:add("timer_names", name)
+  if not self.pauses then return end
+  for _, pause in next, self.pauses do
+    if pause.later_timers[run.message.timer] then pause.later_timers[name] = true end
+  end
 end
 
 --- For a run whose casts are about to enter the outbox. One burst pauses nothing. Does not wait.
@@ -142,23 +159,39 @@ end
 ---@param run phub.once.run
 function backpressure.note_casts(self, run)
   if not backlog.is_long(self) then return end
-  local sources
+  local source
   for address in next, run.cast_targets or {} do
     local queue = self.queues[address]
     if queue and backlog.is_queue_overfull(queue) then
-      sources = sources or sources_of(self, run)
-      pause_sources(self, queue, sources)
+      source = source or source_of(self, run.message)
+      pause_source(self, queue, run, source)
     end
   end
   local is_outside_call = run.message.from and is_from_outside(run.message)
-  if is_outside_call and backlog.is_outbox_full(self) then pause_sources(self, nil, sources_of(self, run)) end
+  if is_outside_call and backlog.is_outbox_full(self) then
+    pause_source(self, nil, run, source_of(self, run.message))
+  end
 end
+
+---@param pause phub.once.pause
+---@return boolean
+local function is_in_force(self, pause) return not pause.is_lifted and is_needed(self, pause) end
 
 ---@return phub.once.pause?
 local function find_pause(self, source)
   for _, pause in next, self.pauses do
-    if pause.sources[source] and not pause.is_lifted and is_needed(self, pause) then return pause end
+    if pause.sources[source] and is_in_force(self, pause) then return pause end
   end
+end
+
+---@param name string
+---@return boolean
+local function is_timer_paused(self, name)
+  for _, pause in next, self.pauses do
+    local continues_chain = pause.later_timers[name] and pause.timer_methods[method_of_timer(self, name)]
+    if continues_chain and is_in_force(self, pause) then return true end
+  end
+  return find_pause(self, timer_source(name)) ~= nil
 end
 
 -- ---- Before a callback, if the instance has pauses
@@ -189,7 +222,7 @@ end
 ---@param note? string
 ---@return boolean
 function backpressure.postpones(self, name, note)
-  if not find_pause(self, timer_source(name)) then return false end
+  if not is_timer_paused(self, name) then return false end
   local interval = core.server_running_timer(name)
   local _, err = core.server_noted_timer(name, interval or TIMER_MS, interval and EVERY, note, false, TIMER_MS)
   if err then error(err, 0) end

@@ -13,6 +13,7 @@ local passive = require "phub.once.base.passive"
 local reads = require "phub.once.replay.reads"
 local rehearsal = require "phub.once.replay.rehearsal"
 local succession = require "phub.once.delivery.succession"
+local timers = require "phub.once.effects.timers"
 local values = require "phub.once.base.values"
 local waits = require "phub.once.effects.waits"
 
@@ -302,7 +303,6 @@ function intercept.server_stop(stop, ...)
   return stop(...)
 end
 
--- Only a lack of memory makes a change fail. The callback must not commit without it, so the instance crashes.
 function intercept.timer(change, ...)
   local self, run = current()
   if not self or not run then misuse("a replay skips a step, and would lose this timer: change it after the step") end
@@ -310,12 +310,7 @@ function intercept.timer(change, ...)
     run:add("timers", run.rehearses.timers[#run.timers + 1] or false)
     return run.timers[#run.timers]
   end
-  local result, err = change(...)
-  if err then self:or_crash(error, err, 0) end
-  run.has_acted = run.has_acted or result ~= false
-  run:add("timers", result)
-  if run.message.timer then run:add("timer_names", (...)) end
-  return result
+  return timers.change(self, run, change, ...)
 end
 
 local function has_durable_sleeps()

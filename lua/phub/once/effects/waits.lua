@@ -34,6 +34,7 @@ local function sleep(self, run, ms)
   core.hold_callers(true)
   local is_interrupted = sleeps.sleep(self, run, ms)
   core.hold_callers(false)
+  journal.note_progress(self)
   return is_interrupted
 end
 

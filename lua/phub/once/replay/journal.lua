@@ -30,6 +30,7 @@ local journal = {}
 ---@field lifetime? integer  of that key, in ms
 ---@field wants_ack? true  see phub.once.message
 ---@field timer? string
+---@field due? integer  since 0.9.0: the wall time with which that timer was saved when it fired
 ---@field origin? phub.once.origin
 ---@field span? phub.trace.span  which a replay continues
 ---@field notes? table  see notes.lua
@@ -53,6 +54,7 @@ local journal = {}
 ---@field head phub.once.head
 ---@field entries phub.once.entry[]  as in their records
 ---@field sleeps? phub.once.sleep[]  since version 4
+---@field replayed_at? integer  in a replay: the wall time of its beginning, or of its latest recorded call, step or sleep
 ---@field unreadable? string  why this release cannot replay it. It then has no entries
 ---@field foreign? table<string, any>  the records of those entries, by name, if the callback can be abandoned
 
@@ -106,6 +108,7 @@ function journal.begin(self, run)
     error(core.error("too_large", "the message of this callback is too large to be saved"), 0)
   end
   if run.version == 4 then note_beginning(run) end
+  if run.message.timer then run.message.due = core.once_saved_due(self.pid, run.message.timer) end
   self.journal = { head = { message = run.message, version = run.version }, entries = {} }
   self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
 end
@@ -182,13 +185,23 @@ function journal.has_effect(self) return any(recorded(self), entries.is_effect) 
 
 -- ---- Replay
 
-local function check_may_go_on(self, run)
+local OVERLAPS = "a callback of an exactly_once child makes its calls and steps one after the other, and cannot %s " ..
+  "while one is under way: let the coroutine finish first"
+
+---@param new phub.once.entry?  nil: the callback returns
+---@return string
+local function overlap_text(new)
+  if not new then return OVERLAPS:format "return" end
+  if new.marker then return OVERLAPS:format "make the first call of actor.changed" end
+  return OVERLAPS:format("make a " .. new.kind) .. (new.kind == "call" and ", or use casts for both" or "")
+end
+
+local function check_may_go_on(self, run, new)
   if run.phase == "diverged" then error(run.divergence, 0) end
   if self.journal and self.journal.head.abandoned then error("the callback was abandoned", 0) end
   if run.phase ~= "executing" then
     run:check_outside_on_line "a call, cast, step or request"
-    error(core.error("invalid_argument", "a callback of an exactly_once child makes its calls and steps one after " ..
-      "the other: let the coroutine finish first, or use casts"), 0)
+    error(core.error("invalid_argument", overlap_text(new)), 0)
   end
 end
 
@@ -307,7 +320,7 @@ end
 ---@return phub.once.entry
 ---@return integer  its number
 function journal.next_entry(self, run, new)
-  check_may_go_on(self, run)
+  check_may_go_on(self, run, new)
   if run.rehearses then return add(self, run, repeat_entry(self, run, new)) end
   local old = find(self, run, new)
   local heir = old and run.drawing and draws.pass_on(self, run, old)
@@ -315,6 +328,7 @@ function journal.next_entry(self, run, new)
   if has_other_draws then divergence.at_draws(self, run, assert(old)) end
   if old then
     consume(run, old)
+    if entries.is_wait(old) then journal.note_progress(self) end
   elseif not entries.is_unsent_cast(new) then
     if self.journal and entries.is_action(new) then journal.wait_until_due(self, run) end
     run.owes_write = true
@@ -326,6 +340,12 @@ function journal.next_entry(self, run, new)
   end
   if run.is_task then retries.check_recovery(self, run, entries.is_wait(entry) and not entry.outcome) end
   return entry, number
+end
+
+--- The run passes a call, step or sleep, with which its time advances. See effects/timers.lua.
+---@param self phub.once.instance
+function journal.note_progress(self)
+  if self.journal and self.journal.replayed_at then self.journal.replayed_at = core.wall() end
 end
 
 --- True while the run has recorded entries ahead of it.
