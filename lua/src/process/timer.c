@@ -8,10 +8,13 @@
  *
  * The records move with the state. Behind the packed state stands a map from names to [] for a
  * timer that is over, and [left] or [left, every] for others, in ms. One that has fired and was not
- * handled has 0 ms left, and so fires again. A durable server saves each timer that has changed as
- * a keyed record, and its next instance gets these as such a map. There a timer that runs is [0,
- * every, due, length], with `due` by the wall clock. Older releases neither write nor read
- * `length`.
+ * handled has 0 ms left, and so fires again. If it repeats, it is [0, every, 0, late]: it was due
+ * `late` ms ago, which gives its phase. Releases up to 0.8.0 ignore that field. The hub keeps these
+ * times current while it holds the state (core/hub/children/aging.c).
+ *
+ * A durable server saves each timer that has changed as a keyed record, and its next instance gets
+ * these as such a map. There a timer that runs is [0, every, due, length], with `due` by the wall
+ * clock. Older releases neither write nor read `length`.
  *
  * The timer of an actor may have a note: a string that is no part of its identity, and that arrives
  * with it. The note is the user value of the record, and a fifth field, which 0.3.0 skips.
@@ -576,6 +579,17 @@ int lph_timers_save(lua_State *L, lph_proc *lp) {
 
 /* ---- Moves ---- */
 
+static void pack_timer(ph_buf *out, const record *r, uint64_t now) {
+  bool repeats = r->ref && r->every;
+  bool is_late = repeats && r->due < now;
+  ph_w_array(out, is_late ? 4 : repeats ? 2 : r->ref ? 1 : 0);
+  if (r->ref) ph_w_uint(out, ms_left(r, now));
+  if (repeats) ph_w_uint(out, r->every / PH_MS(1));
+  if (!is_late) return;
+  ph_w_uint(out, 0);
+  ph_w_uint(out, (now - r->due) % r->every / PH_MS(1));
+}
+
 void lph_timers_pack(lua_State *L, lph_proc *lp, ph_buf *out) {
   const lph_rare *rare = rare_of(lp);
   uint64_t now = ph_now(lph_proc_ctx(lp)->env);
@@ -587,11 +601,8 @@ void lph_timers_pack(lua_State *L, lph_proc *lp, ph_buf *out) {
   if (!all) out->oom = true;
   ph_w_map(out, count);
   for (uint32_t i = 0; all && i < count; i++) {
-    const record *r = all[i].r;
     ph_w_str(out, all[i].name.p, all[i].name.n);
-    ph_w_array(out, !r->ref ? 0 : r->every ? 2 : 1);
-    if (r->ref) ph_w_uint(out, ms_left(r, now));
-    if (r->ref && r->every) ph_w_uint(out, r->every / PH_MS(1));
+    pack_timer(out, all[i].r, now);
   }
   ph_free(env, all);
   lua_pop(L, 1);
@@ -599,9 +610,21 @@ void lph_timers_pack(lua_State *L, lph_proc *lp, ph_buf *out) {
 
 void lph_timers_alter(lph_proc *lp) {
   lph_rare *rare = rare_of(lp);
+  lp->task->given_at = ph_now(lph_proc_ctx(lp)->env);
   if (!rare) return;
   rare->round++;
   rare->all_saved = false; /* the records of the other instance may have replaced the saved ones */
+}
+
+/* The time that alter_handover_state has taken counts too. An overdue timer is begun as due now, so
+ * that it keeps its place in the order, while its record keeps its phase. */
+static int begin_moved(lua_State *L, lph_proc *lp, int name, record *r, uint64_t left,
+                       uint64_t late, uint64_t every) {
+  uint64_t now = ph_now(lph_proc_ctx(lp)->env), due = ph_after(lp->task->given_at, left);
+  due = due > ns_of(late) ? due - ns_of(late) : 0;
+  int err = begin(L, lp, name, r, due > now ? due : now, every);
+  if (!err) r->due = due;
+  return err;
 }
 
 /* What the other instance says of one name, which is on the top, above the table. */
@@ -631,7 +654,8 @@ static int take(lua_State *L, lph_proc *lp, ph_reader *in, bool merges) {
   r->commits = rare->commits;
   r->length = every ? every : wall ? length : left;
   r->saved = wall;
-  if (!wall) return begin(L, lp, name, r, lph_due(ctx, left), ns_of(every));
+  uint64_t late = fields > 3 ? length : 0; /* a timer without a wall time has that field instead */
+  if (!wall) return begin_moved(L, lp, name, r, left, late, ns_of(every));
   int err = begin_by_wall(L, lp, name, r, wall, lph_due(ctx, r->length), ns_of(every));
   if (!err) ph_pace_timer(ctx->sys, r->ref); /* it may be overdue, together with many others */
   return err;
