@@ -159,7 +159,7 @@ local function to_child(to, state)
     while not dropping do
       local _, err = hub.send(to.hub, to.child, { "os_process", state.options.id, line })
       if not err and not hub.get_pid(to.hub, to.child) then
-        kept[address] = (kept[address] or 0) + 1 + #line // LINE_BYTES
+        kept[address] = (kept[address] or 0) + 1 + math.floor(#line / LINE_BYTES)
       end
       if not err or err.code ~= "busy" then
         if err and not lost then

@@ -4,7 +4,7 @@
 #define PH_HUB_CHILDREN_LINGER_H
 
 #include "hub/children/children.h"
-#include "hub/durable/backend/handle.h"
+#include "hub/durable/durable.h"
 
 /* All that the decision depends on. */
 typedef struct ph_linger_inputs {
