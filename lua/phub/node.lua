@@ -26,8 +26,6 @@ local node = {}
 
 local REPLACED_CODE = 79 -- neither the shell nor sysexits.h gives it a meaning
 
-local in_force = node_options.defaults -- the options of the last start
-
 local SHORTEST_PLAUSIBLE_MS = 100
 
 ---@param options phub.node.options
@@ -68,7 +66,7 @@ function node.start(options)
     if err.code == "invalid_option" then err.key = "tls" end -- the others have been checked
     return nil, err
   end
-  in_force = o
+  node_options.in_force = o
   key_memory.limit = o.max_key_memory
   readiness.begin()
   zone.enter(o.zone or nil)
@@ -173,7 +171,7 @@ end
 -- Another process runs under this node's name, and the cluster follows it: the hubs have ended already.
 local function replaced(name)
   local text = name .. " was replaced by another process of its name; "
-  if in_force.exit_when_replaced then
+  if node_options.in_force.exit_when_replaced then
     core.log("error", text .. "this one ends with exit code " .. REPLACED_CODE)
     core.leave_program(REPLACED_CODE)
   else
@@ -220,9 +218,9 @@ local function await_run()
   if not pid then return end
   local ref = core.monitor(pid)
   local function is_down(message) return message[2] == ref end
-  if core.receive(is_down, in_force.shutdown_timeout) then return end
+  if core.receive(is_down, node_options.in_force.shutdown_timeout) then return end
   core.log("warn", ("the function of phub.run has not ended within %g ms and is killed"):format(
-    in_force.shutdown_timeout))
+    node_options.in_force.shutdown_timeout))
   core.kill(pid, "kill")
   core.receive(is_down)
 end
@@ -230,7 +228,7 @@ end
 local function leave_cluster()
   leaving.run "hubs" -- those that the program has started meanwhile
   -- Other nodes have done the work by now, or will: their replies must find this node.
-  local late = core.now() + in_force.shutdown_timeout
+  local late = core.now() + node_options.in_force.shutdown_timeout
   while not core.node_calls_over(core.now() >= late) do core.sleep(LOOK_MS) end
   local ok, err = core.node_leave()
   if not ok then return nil, err end
@@ -257,7 +255,7 @@ local function leave(ends_program, skips_functions)
   zone.leave()
   if ends_program then systemd.stopping() end
   leaving.run "gateways"
-  if not skips_functions then before_stop.run(in_force.shutdown_timeout) end
+  if not skips_functions then before_stop.run(node_options.in_force.shutdown_timeout) end
   zone.await_leavers()
   return closing(leaving.enter "stops_hubs", function() return stop_hubs_and_leave(ends_program) end)
 end

@@ -40,6 +40,7 @@ function room.start(how) return gen_server.start_link(room, how) end
 
 function room.init(how)
   if how == "hang" then process.sleep(3600000) end
+  if how == "crash" then gen_server.cast(process.self(), { "fail", "no roof" }) end
   if how == "linger" then process.trap_exit(true) end
   return { count = 0, lingers = how == "linger" or nil }
 end

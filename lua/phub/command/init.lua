@@ -24,7 +24,7 @@ local NAMES = {
   "new", "serve", "run", "simulate", "check", "types", "ready", "console",
   "status", "ps", "why", "inspect", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail",
   "history", "drain", "forget", "reset-cluster-size", "backup", "archive", "restore", "verify", "import", "find",
-  "each", "index", "profile", "completion",
+  "each", "index", "profile", "shell", "completion",
 }
 command.names = NAMES
 

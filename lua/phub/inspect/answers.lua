@@ -250,6 +250,7 @@ local questions = {
   find_server = function(_, dest) return require "phub.internal.server_state".find_here(dest) end,
   hub_map = function(_, name, ...) return require "phub.inspect.hub_map"[name](...) end,
   overview = function(_, name) return require "phub.inspect.overview"[name]() end,
+  shell = function(...) return require "phub.inspect.shell".answer(...) end,
   tail = function(...) return require "phub.inspect.tail".answer(...) end,
   memory_here = function() return require "phub.inspect.memory".here() end,
   memory = function(_, ms) return require "phub.inspect.memory".all(ms) end,

@@ -25,6 +25,7 @@ local schema = require "phub.internal.schema"
 ---@field shutdown_timeout? number  ms that the function of phub.run has to end after SIGTERM or SIGINT, default 5000
 ---@field offload_threads? integer  threads that process.offload may use, default 4
 ---@field exit_when_replaced? boolean  end the program once another process has taken the name, default false
+---@field shell? boolean  accept `phub shell`, which runs any code in this node; default false
 ---@field tls? phub.node.tls  encrypts the connections with other nodes
 ---@field status? string|phub.node.status  "host:port": serves health, metrics and a page over HTTP
 
@@ -46,7 +47,7 @@ local DEFAULTS = {
   stall_timeout = 60000, time_slice = 5, unyieldable_timeout = 4000, max_message = 64 * 1024 * 1024,
   max_queue = 256 * 1024 * 1024, max_unproven = 64, handshake_timeout = 5000,
   join_wait = 2000, shutdown_timeout = 5000, exit_when_replaced = false,
-  offload_threads = 4,
+  offload_threads = 4, shell = false,
   max_segment = 1220, -- with its headers, the largest packet that every path of IPv6 must carry
 }
 
@@ -236,7 +237,7 @@ local CHECKS = {
   unyieldable_timeout = ms,
   max_message = integer(1024, MAX_MESSAGE), max_queue = integer(1024 * 1024, MAX_QUEUE),
   max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = ms,
-  join_wait = wait, shutdown_timeout = ms, exit_when_replaced = boolean,
+  join_wait = wait, shutdown_timeout = ms, exit_when_replaced = boolean, shell = boolean,
   offload_threads = integer(1, MAX_THREADS), max_key_memory = integer(1024, MAX_KEY_MEMORY),
   max_segment = integer(MIN_SEGMENT, MAX_SEGMENT),
   tls = tls, status = status, zone = zone,
@@ -300,6 +301,7 @@ function node_options.read_zone(given)
 end
 
 node_options.defaults = DEFAULTS
+node_options.in_force = DEFAULTS -- those of this node's last start
 node_options.node_name = node_name
 node_options.target = target
 

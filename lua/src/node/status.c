@@ -4,6 +4,7 @@
  * runs. All else is Lua's to answer. */
 #include <string.h>
 
+#include "io/terminal.h"
 #include "net/tcp/http.h"
 #include "node/node.h"
 #include "process/observe.h"
@@ -122,5 +123,6 @@ void lph_open_status(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_inspect_functions);
   lph_setfuncs(ctx, L, lph_processes_functions);
   lph_setfuncs(ctx, L, lph_observe_functions);
+  lph_setfuncs(ctx, L, lph_terminal_functions);
   lph_setfuncs(ctx, L, lph_notify_functions);
 }

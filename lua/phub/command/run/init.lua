@@ -57,7 +57,7 @@ local function run_one(given, program)
   local ok, err = require "phub".node.start {
     name = name_of(given), listen = given.listen, advertise = given.advertise, join = given.join,
     cookie = secrets.cookie, tls = secrets.tls, heartbeat_timeout = tonumber(given[TIMEOUT]),
-    exit_when_replaced = true, zone = given.zone,
+    exit_when_replaced = true, zone = given.zone, shell = given.shell,
     max_key_memory = given[KEY_MEMORY] and math.tointeger(given[KEY_MEMORY] * MIB),
     offload_threads = math.tointeger(tonumber(given[THREADS])),
     max_segment = math.tointeger(tonumber(given[SEGMENT])),
@@ -101,6 +101,7 @@ local function spec_of(given, i, names, env, launcher)
   add_option(words, "name", names[i])
   for _, name in ipairs(ADDRESSES) do add_option(words, name, address_of(given, name, i)) end
   add_option(words, "zone", given.zone)
+  add_option(words, "shell", given.shell)
   for name, value in pairs(launcher.node_options(i)) do
     for _, each in ipairs(type(value) == "table" and value or { value }) do add_option(words, name, each) end
   end
@@ -191,6 +192,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     [KEY_MEMORY] = { value = "MIB", help = "refuse new idempotency keys while a node has this many MiB of them" },
     [THREADS] = { value = "COUNT", help = "how many calls of process.offload may run at once (default: 4)" },
     [SEGMENT] = { value = "BYTES", help = "the size of TCP segments between hosts (default: 1220)" },
+    shell = { help = "accept `phub shell`, which runs any Lua code in the node" },
     n = { value = "COUNT", help = "the number of nodes to run, typically one per core" },
   },
   this_program = this_program,

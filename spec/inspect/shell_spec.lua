@@ -1,0 +1,126 @@
+-- `phub shell` and the other tools that look into a node, with real processes, signals and a terminal.
+local json = require "dkjson"
+local eventually = require "spec.support.eventually"
+local free_ports = require "spec.support.free_ports"
+local gateway = require "spec.support.gateway"
+local os_process = require "spec.support.os_process"
+
+local MS = gateway.MS
+
+local function start_node(...)
+  local name, port = gateway.name() .. "@127.0.0.1", free_ports(1)[1]
+  local process = gateway.phub { "run", "spec/support/inspected_app.lua", "--name", name,
+    "--status", "127.0.0.1:" .. port, "hall", ... }
+  eventually(function() return gateway.phub { "why", "hall", "--at", name }:wait(MS).code == 0 end, MS)
+  return { name = name, process = process, status = gateway.at(port) }
+end
+
+describe("in a node with --shell,", function()
+  local node
+  setup(function() node = start_node "--shell" end)
+  teardown(gateway.finish)
+
+  local function start(name, ...) return gateway.phub { name, "--at", node.name, ... } end
+
+  local function run(...)
+    local process = start(...)
+    return process:wait(MS).code, process.out, process.errors
+  end
+
+  local function evaluate(code)
+    local status, text, errors = run("shell", "-e", code)
+    assert(status == 0, errors)
+    return text
+  end
+
+  it("an input may wait, prints readable tables, and keeps its variables in its shell", function()
+    local _, text = run("shell", "-e", 'n = phub.call("rooms", "hall", { "add", 2 })',
+      "-e", 'process.sleep(5) print("n", { n = n })',
+      "-e", "n + 1, { 1, 2, { true } }", "-e", "rawget(_G, 'n')")
+    assert.equal("n\t{ n = 2 }\n3\t{ 1, 2, { true } }\nnil\n", text)
+    assert.equal("nil\n", evaluate "n")
+    assert.equal("\\x1b[2J\n", evaluate 'print "\\27[2J"')
+    assert.equal(300001, #evaluate 'print(("é"):rep(150000))')
+  end)
+
+  it("an error ends a script, but not the node", function()
+    assert.same({ 1, "", "shell:1: boom\n" }, { run("shell", "-e", 'error "boom"', "-e", "print(1)") })
+    assert.matches("near <eof>", (select(3, run("shell", "-e", "if true then"))))
+    assert.matches("os.exit would end the node", (select(3, run("shell", "-e", "os.exit(1)"))))
+    assert.matches("process has ended.*: gone", (select(3, run("shell", "-e", 'process.exit "gone"'))))
+    local piped = start "shell"
+    piped:write 'for i = 1, 2 do\nprint(i)\nend\nerror "stop"\nprint(3)\n'
+    assert.same({ 1, "1\n2\n" }, { piped:wait(MS).code, piped.out })
+  end)
+
+  for _, signal in ipairs { "int", "kill" } do
+    it(("the signal %s to the command ends an input that computes and prints"):format(signal), function()
+      local shell = start("shell", "-e", 'process.register "spinner" while true do print "spins" end')
+      shell:expect("spins", MS)
+      shell:signal(signal)
+      eventually(function() return evaluate 'process.whereis "spinner"' == "nil\n" end, MS)
+      if signal == "int" then assert.equal(130, shell:wait(MS).code) end
+    end)
+  end
+
+  it("a terminal has line editing and a history, and Ctrl-C returns to the prompt", function()
+    local terminal = gateway.own(os_process.start("python3", { env = { TERM = "xterm", LC_ALL = "C.UTF-8" },
+      args = { "spec/support/terminal.py", os_process.interpreter(), "lua/bin/phub", "shell", "--at", node.name } }))
+    local function type_keys(keys, expected)
+      terminal.errors = ""
+      terminal:write(json.encode(keys) .. "\n")
+      terminal:expect_error(expected, MS)
+    end
+    terminal:expect_error("Ctrl%-D leaves.*> ", MS)
+    type_keys("x = 4\r", "\n> ")
+    type_keys("x * 1\27[D1\r", "\n44\r\n> ")
+    type_keys("\27[A\r", "\n44\r\n> ")
+    type_keys('#"é"\r', "\n2\r\n> ")
+    type_keys('print "be" process.sleep(1e9)\r', "\nbe\r\n")
+    type_keys("\3", "interrupted\r\n> ")
+    type_keys("half", "half")
+    type_keys("\3", "\n> ")
+    type_keys("x\r", "\n4\r\n> ")
+    terminal:write(json.encode "\4" .. "\n")
+    assert.equal("exit 0 restored", terminal:line(MS))
+  end)
+
+  it("inspect and ps --busy show a process that computes", function()
+    evaluate [[process.register("burner", process.spawn(require "spec.support.inspected".handle_cast, {}, { "spin" }))]]
+    finally(function() evaluate 'process.kill(process.whereis "burner", "kill")' end)
+    local report
+    eventually(function()
+      report = json.decode((select(2, run("inspect", "burner", "--json"))))[1]
+      return report.activity.ms > 200
+    end, MS)
+    assert.equal("computing", report.activity.state)
+    assert.matches("inspected.lua$", report.stack[1].file)
+    assert.equal("burner", json.decode((select(2, run("ps", "--processes", "--busy", "--json"))))[1].name)
+  end)
+
+  it("the log names each use, and neither it nor the status address gets what the tools fetch", function()
+    evaluate 'phub.call("rooms", "hall", { "set", { password = "s3cr" .. "et" } })'
+    assert.matches("s3cret", evaluate 'gen_server.get_state { hub = "rooms", child = "hall" }')
+    assert.matches("s3cret", (select(2, run("inspect", "hall"))))
+    run("shell", "-e", 'error "s3cret"')
+    node.process:expect_error("shell %d+ of [^\n]* is opened.*runs its input 1.*is closed", MS)
+    for _, path in ipairs { "/", "/state", "/metrics", "/children", "/child?hub=rooms&id=hall" } do
+      local status, body = node.status:get(path)
+      assert.equal(200, status)
+      assert.not_matches("s3cr", json.encode(body))
+    end
+    assert.not_matches("s3cr", node.process.errors)
+  end)
+end)
+
+describe("a node without --shell", function()
+  teardown(gateway.finish)
+
+  it("refuses a shell, and logs that", function()
+    local node = start_node()
+    local shell = gateway.phub { "shell", "--at", node.name, "-e", "print(1)" }
+    assert.same({ 1, "" }, { shell:wait(MS).code, shell.out })
+    assert.matches("accepts no shell. Start it with the flag --shell", shell.errors, 1, true)
+    node.process:expect_error("a shell is refused", MS)
+  end)
+end)
