@@ -311,8 +311,11 @@ int ph__child_merges(ph_child *c, const ph_nodeent *from, uint64_t number, const
 
 void ph__child_runs(ph_hub *h, ph_child *c) {
   bool ran_elsewhere = !c->ran && (ph__own_fact(c)->since || ph__move_of(c));
-  if (ran_elsewhere) ph_tally_add(&h->node->moves, ph_now(h->env));
-  if (ran_elsewhere) h->stats.child_moves++;
+  if (ran_elsewhere) {
+    ph_tally_add(&h->node->moves, ph_now(h->env));
+    h->stats.child_moves++;
+    ph__note_recent(c, PH_RECENT_MOVE, ph__move_of(c) ? ph__move_of(c)->peer : NULL);
+  }
   c->ran = true;
   c->blank = false;
   if (c->extra) {
@@ -572,6 +575,7 @@ static void restart(ph_hub *h, ph_child *c, ph_bytes *reason, bool rolls_back) {
   uint64_t now = ph_now(h->env);
   ph_tally_add(&h->node->restarts, now);
   h->stats.child_restarts++;
+  ph__note_recent(c, PH_RECENT_RESTART, NULL);
   if (rolls_back) {
     ph__child_again(c);
   } else if (h->cfg.restart_all) {

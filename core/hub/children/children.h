@@ -12,6 +12,7 @@
 #ifndef PH_HUB_CHILD_H
 #define PH_HUB_CHILD_H
 
+#include "hub/inspect.h"
 #include "hub/members/members.h"
 
 typedef enum ph_child_state {
@@ -188,7 +189,11 @@ typedef struct ph_children {
   uint64_t pacer_mark, credit_mark; /* of the alarms: see proc/pacer.h */
   /* pin.c */
   ph_list pins, pinnings; /* ph_pin.list; what other nodes have asked this one for */
+  ph_recent recent;
 } ph_children;
+
+/* ---- recent.c */
+void ph__note_recent(const ph_child *c, ph_recent_kind kind, const ph_nodeent *from);
 
 /* ---- child_state.c */
 /* The only function that changes a child's state. Its list and its running fact follow, and the

@@ -65,8 +65,9 @@ function Callback:finish(outcome, reason, reply)
   self.is_over = true
   for _, tap in ipairs(self.taps) do
     tap:add(function()
-      local line = { actor = known.actor, hub = known.hub, method = known.method, sender = known.sender,
-        outcome = outcome, reason = reason ~= nil and excerpts.name(core.text(reason)) or nil, ms = ms }
+      local line = { is_server = true, actor = known.actor, hub = known.hub, method = known.method,
+        sender = known.sender, outcome = outcome, ms = ms }
+      if reason ~= nil then line.reason = excerpts.name(core.text(reason)) end
       if tap.filter.has_args then
         line.args = { self.message }
         line.result = excerpts.value(reply)

@@ -22,6 +22,7 @@ local RENEW_MS, ASK_MS, LEASE_MS = 1000, 1000, 10000
 ---@field time integer  ms since 1970, at the method's end
 ---@field node string
 ---@field actor string  or the id, name or pid of another server
+---@field is_server? true
 ---@field hub? string  of such a server
 ---@field method string  or its callback
 ---@field sender string

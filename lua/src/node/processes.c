@@ -3,6 +3,7 @@
  * change the lists. States, messages and coroutines are handed to Lua as they are, and not as
  * copies. */
 #include "hub/inspect.h"
+#include "hub/stats.h"
 #include "hubs/child.h"
 #include "node/node.h"
 #include "proc/inspect.h"
@@ -155,6 +156,14 @@ static void set_names(lua_State *L, const ph_proc *p) {
   lua_setfield(L, -2, "id");
 }
 
+/* For the process of a hub itself. */
+static void set_own_hub(lua_State *L, lph_ctx *ctx, const ph_proc *p) {
+  ph_hub *h = ph_node_hub_next(ctx->node, NULL);
+  while (h && ph_hub_pid(h) != p->pid) h = ph_node_hub_next(ctx->node, h);
+  size_t n;
+  if (h) lph_field(L, "own_hub", ph_hub_id(h, &n));
+}
+
 static void set_server(lua_State *L, lph_ctx *ctx, const lph_proc *lp) {
   static const char *const phases[] = {[LPH_G_INIT] = "init", [LPH_G_TERM] = "terminate"};
   lph_field(L, "phase", phases[lp->phase]);
@@ -191,6 +200,7 @@ static int process_view(lua_State *L) {
   set_flag(L, "is_runnable", p->queued);
   set_flag(L, "is_durable", p->saves);
   set_names(L, p);
+  if (!lp) set_own_hub(L, ctx, p);
   if (p->bh == &lph_server_bh) set_server(L, ctx, lp);
   if (lp && lp->task) {
     push_task(L, lp->task);
@@ -375,10 +385,36 @@ static int push_supervised(lua_State *L) {
   return 1;
 }
 
+/* ---- Hubs ------------------------------------------------------------------------------------ */
+
+/* hub_recent(hub) -> { phub.hub_map.event... }, moves, restarts of this node; nothing without the
+ * hub */
+static int push_recent(lua_State *L) {
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  if (!hub) return 0;
+  const ph_recent *recent = ph_hub_recent(hub->h);
+  lua_newtable(L);
+  for (uint64_t i = 0; i < recent->count && i < PH_RECENT_EVENTS; i++) {
+    const ph_recent_event *event = &recent->events[i];
+    lua_createtable(L, 0, 7);
+    lph_field(L, "kind", event->kind == PH_RECENT_MOVE ? "moved" : "restarted");
+    lua_pushlstring(L, event->id, event->id_len);
+    lua_setfield(L, -2, "id");
+    set_flag(L, "is_cut", event->is_cut);
+    lph_field(L, "from", event->from[0] ? event->from : NULL);
+    set_integer(L, "time", event->wall);
+    append(L);
+  }
+  lua_pushinteger(L, (lua_Integer)ph_hub_stats_of(hub->h)->child_moves);
+  lua_pushinteger(L, (lua_Integer)ph_hub_stats_of(hub->h)->child_restarts);
+  return 3;
+}
+
 #define RESTING(name, push)                                                                        \
   static int name(lua_State *L) {                                                                  \
     return lph_resting(lph_get(L), L, push);                                                       \
   }
+RESTING(hub_recent, push_recent)
 RESTING(process_messages, push_messages)
 RESTING(process_ties, push_ties)
 RESTING(supervised, push_supervised)
@@ -391,4 +427,5 @@ const luaL_Reg lph_processes_functions[] = {{"processes", processes},
                                             {"process_messages", process_messages},
                                             {"process_ties", process_ties},
                                             {"supervised", supervised},
+                                            {"hub_recent", hub_recent},
                                             {NULL, NULL}};

@@ -20,7 +20,7 @@ local IS_ROOT = { state = true, messages = true, children = true }
 ---@field cuts phub.outline.cut[]
 
 ---@class phub.inspection
----@field reports (phub.processes.report|{ why: string? })[]
+---@field reports (phub.processes.report|{ why: string?, has_journal: boolean? })[]
 ---@field resting phub.inspection.resting[]
 ---@field gaps string[]  a sentence for each node that is left out
 ---@field is_unsure boolean  such a node has not answered
@@ -78,6 +78,11 @@ local function add_child(found, node, answer, query)
   local has_process = false
   for _, report in ipairs(found.reports) do
     if report.hub == answer.hub and report.id == answer.id then
+      for _, holder in ipairs(answer.nodes) do -- the report has their call and their queue
+        holder.call = nil
+        holder.mailbox = nil
+        report.has_journal = holder.once and true or report.has_journal
+      end
       report.why = why.text(answer)
       has_process = true
     end

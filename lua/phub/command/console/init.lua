@@ -1,7 +1,7 @@
 -- `phub console`: a web application over the questions that the other commands ask.
 --
--- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua or writes.lua. These ask a
--- node: through connection.lua, or directly under `phub serve --dev` (dev.lua). Nothing is asked unless the page asks.
+-- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua, processes.lua or
+-- writes.lua. These ask a node: through connection.lua, or directly under `phub serve --dev` (dev.lua). Nothing is asked unless the page asks.
 local clusters = require "phub.command.base.clusters"
 local command = require "phub.command"
 local link = require "phub.command.base.link"
@@ -16,10 +16,6 @@ local function run(given, node)
   local port = math.tointeger(tonumber(given.port or 0))
   if not port or port < 0 or port > MAX_PORT then return command.misused "--port: 0 to 65535 expected" end
   local _, err = node:ask { "overview", "types" }
-  if err and err.code == "not_supported" then
-    out.complain(node.node .. " runs no actors; choose a node with --at")
-    return command.NO
-  end
   if err then return command.failed(err) end
   local cluster, problem = link.identify(node)
   if not cluster then return command.failed(assert(problem)) end
@@ -38,7 +34,7 @@ local function run(given, node)
 end
 
 return {
-  summary = "serves a web application on this machine that shows the cluster and its actors, until interrupted",
+  summary = "serves a web application on this machine that shows hubs, processes and actors, until interrupted",
   notes = "Open the printed address. It contains a token that gives access to every state, so keep it secret.",
   asks = true,
   options = {

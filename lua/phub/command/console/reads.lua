@@ -76,7 +76,8 @@ end }
 ---@return table
 local function tail_line(line)
   return { time = line.time, number = line.number, node = line.node, actor = line.actor, method = line.method,
-    sender = line.sender, outcome = line.outcome, text = lines.outcome(line), ms = line.ms }
+    sender = line.sender, outcome = line.outcome, text = lines.outcome(line), ms = line.ms,
+    is_server = line.is_server }
 end
 
 -- The cursors are text for the page, since they hold 64-bit integers.

@@ -3,6 +3,7 @@ local core = require "phub.core"
 local crypto = require "phub.crypto"
 local json = require "phub.inspect.json"
 local names = require "phub.command.console.names"
+local processes = require "phub.command.console.processes"
 local reads = require "phub.command.console.reads"
 local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
@@ -86,7 +87,7 @@ end
 ---@param body string
 ---@return phub.gateway.response
 local function serve_api(options, name, body)
-  local request = reads[name] or writes[name]
+  local request = reads[name] or processes[name] or writes[name]
   if not request then return refuse(404, "not_found", "there is no such request") end
   if writes[name] and not options.can_write then
     return refuse(403, "read_only", "this console is read-only: start it with --write")

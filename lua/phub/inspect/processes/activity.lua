@@ -15,6 +15,7 @@ local activity = {}
 ---@field names string[]
 ---@field hub? string  with `id`, if it is a child
 ---@field id? string
+---@field own_hub? string  if it is the process of a hub
 ---@field mailbox integer
 ---@field received integer
 ---@field is_held? true
@@ -33,7 +34,7 @@ local activity = {}
 ---@field callback? string
 ---@field call? phub.why.call
 ---@field waits_in? string  the function that the program has called
----@field at? string  the program's innermost "FILE:LINE"
+---@field at? string  the program's innermost "FILE:LINE", or "(phub)"
 
 local CALLBACKS = { call = "handle_call", cast = "handle_cast", stop = "terminate", capture = "prepare_handover_state",
   alter = "alter_handover_state" }
@@ -50,7 +51,7 @@ end
 function activity.of_task(task, frames)
   local frame, called = stacks.innermost(frames)
   local result = { state = task.state, ms = task.ms, timeout_ms = task.timeout_ms }
-  result.at = frame and ("%s:%d"):format(frame.file, frame.line)
+  result.at = frame and ("%s:%d"):format(frame.file, frame.line) or frames[1] and "(phub)"
   if task.state == "waiting" then result.waits_in = called and called.name end
   if result.waits_in and result.waits_in:find "%f[%w]sleep$" then result.state = "sleeping" end
   return result

@@ -15,7 +15,7 @@ local MAX_FRAMES = 30 -- in which the program's innermost one is looked for
 ---@field pid string
 ---@field node string
 ---@field kind string
----@field name? string  registered
+---@field name? string  registered, or the id of a hub
 ---@field hub? string  with `id`, if it is a child
 ---@field id? string
 ---@field module? string
@@ -50,9 +50,9 @@ local function read_row(pid, names)
   if not view then return nil end
   local doing = activity.of(pid, view, view.task and stacks.read(view.task, names, is_last_frame) or {})
   return {
-    pid = core.text(pid), node = core.node_self(), kind = view.kind, name = view.names[1], hub = view.hub, id = view.id,
-    module = names[view.module], activity = doing.state, at = doing.at, mailbox = mailboxes.count(pid),
-    received = view.received,
+    pid = core.text(pid), node = core.node_self(), kind = view.kind, name = view.names[1] or view.own_hub,
+    hub = view.hub, id = view.id, module = names[view.module], activity = doing.state, at = doing.at,
+    mailbox = mailboxes.count(pid), received = view.received,
   }
 end
 

@@ -67,7 +67,7 @@ end
 function mailboxes.process_text(pid)
   local text, view = core.text(pid), core.process_view(pid)
   if text:find "%.0>$" then return "a process of " .. pid.node end
-  local name = view and (view.id or view.names[1])
+  local name = view and (view.id or view.names[1] or view.own_hub and "hub " .. view.own_hub)
   return name and ("%s (%s)"):format(text, name) or text
 end
 

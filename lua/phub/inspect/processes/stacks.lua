@@ -47,7 +47,8 @@ end
 ---@param names phub.processes.names
 ---@return phub.processes.frame
 local function frame_of(info, names)
-  local frame = { name = names[info.func] or info.name or info.what == "main" and "main chunk" or nil }
+  local frame = { name = names[info.func] or info.name ~= "?" and info.name or nil }
+  if info.what == "main" then frame.name = "main chunk" end
   if info.what == "C" then return frame end
   frame.file = info.short_src
   frame.line = info.currentline

@@ -38,7 +38,29 @@ local function key_prefix(key)
   return ("[%s] = "):format(type(key) == "table" and key.text or paths.key_text(key))
 end
 
---- A table that does not fit a line gets one for each entry, unless `indent` is nil.
+-- Joins short items, so that a list of numbers takes few lines.
+---@param items string[]
+---@param width integer
+---@return string[]
+local function filled_lines(items, width)
+  local lines = {}
+  for _, item in ipairs(items) do
+    local joined = lines[1] and lines[#lines] .. ", " .. item
+    if joined and #joined <= width then lines[#lines] = joined else table.insert(lines, item) end
+  end
+  return lines
+end
+
+---@param node phub.outline.node  of a table
+---@return boolean
+local function is_flat_list(node)
+  for i, key in ipairs(node.keys) do
+    if math.type(key) ~= "integer" or type(node.values[i]) == "table" then return false end
+  end
+  return true
+end
+
+--- A table that does not fit a line is spread over several, unless `indent` is nil.
 ---@param value phub.outline
 ---@param indent? string  of the line on which the text begins
 ---@return string
@@ -57,6 +79,7 @@ function render.text(value, indent)
   local line = "{ " .. table.concat(items, ", ") .. " }"
   local fits = not indent or #indent + #line <= WIDTH and not line:find("\n", 1, true)
   if fits then return line end
+  if is_flat_list(value) then items = filled_lines(items, WIDTH - #inner) end
   return ("{\n%s%s,\n%s}"):format(inner, table.concat(items, ",\n" .. inner), indent)
 end
 

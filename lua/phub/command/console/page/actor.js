@@ -94,6 +94,7 @@ export function actor(params, signal) {
   return [
     heading(id, muted(!type && 'The code declares no such type.'),
       h('a.button', { href: url('tail', { target: id }) }, 'Live tail'),
+      h('a.button', { href: url('process', { target: id, hub: 'actors' }) }, 'Inspect'),
       canCall && h('button.primary', { onclick: () => callMethod(id, type.methods) }, 'Call a method')),
     h('p.tabs', {}, TABS.map(tab =>
       h('a', { href: url('actor', { id, tab: tab.name }), 'aria-current': tab === current && 'page' }, tab.title))),

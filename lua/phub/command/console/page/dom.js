@@ -38,9 +38,10 @@ export function url(view, params = {}) {
 export const link = (view, params, ...text) => h('a', { href: url(view, params) }, text);
 export const runLink = (id, hub, text = id) => link('run', { id, hub: hub !== 'actors' && hub }, text);
 
-// Tasks and the children of other hubs are no actors, and have only a run to show.
+// Tasks have only a run to show, and the children of other hubs a process.
 export function childLink(id, hub = 'actors') {
-  return hub === 'actors' && !id.startsWith('_') ? link('actor', { id }, id) : runLink(id, hub);
+  if (hub !== 'actors') return link('process', { target: id, hub }, id);
+  return id.startsWith('_') ? runLink(id, hub) : link('actor', { id }, id);
 }
 
 export const notice = (text, tone = 'bad') => h(`p.notice.${tone}`, {}, text);
@@ -49,9 +50,11 @@ export const muted = (...text) => h('span.muted', {}, text);
 export const code = text => h('code', {}, text);
 export const heading = (title, ...more) => h('header', {}, h('h1', {}, title), more);
 export const card = (title, ...content) => h('section.card', {}, title && h('h2', {}, title), content);
+export const tile = (count, text) => h('div.card.tile', {}, h('b', {}, number(count ?? 0)), muted(text));
 
 const TONES = { ok: 'good', done: 'good', up: 'good', awake: 'good', running: 'good', refused: 'warn', warning: 'warn',
-  pending: 'warn', drained: 'warn', failed: 'bad', suspended: 'bad', critical: 'bad', silent: 'bad', down: 'bad' };
+  pending: 'warn', drained: 'warn', failed: 'bad', suspended: 'bad', critical: 'bad', silent: 'bad', down: 'bad',
+  moved: 'accent', restarted: 'warn', computing: 'accent', calling: 'warn', killed: 'bad' };
 export const badge = (kind, text = kind) => h(`span.badge.${TONES[kind] ?? 'plain'}`, {}, text);
 
 export function table(headings, rows, emptyText) {
@@ -87,6 +90,11 @@ export const counted = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 export const sorted = object => Object.entries(object ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
 export const time = ms => h('time', {}, new Date(ms).toLocaleString('sv')); // local time, in the order of ISO 8601
+
+export function bytes(count) {
+  if (!count) return muted('–');
+  return count < 2 ** 20 ? `${number(count / 1024)}\u00a0KiB` : `${number(count / 2 ** 20)}\u00a0MiB`;
+}
 
 export function duration(ms) {
   const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];

@@ -3,12 +3,14 @@ import { actor } from './actor.js';
 import { actors } from './actors.js';
 import { adoptToken, ask, live, session } from './api.js';
 import { empty, h, update, url } from './dom.js';
+import { hub } from './hub.js';
 import { overview } from './overview.js';
+import { process, processes } from './processes.js';
 import { run, suspended } from './runs.js';
 import { tail } from './tail.js';
 import { usage } from './usage.js';
 
-const VIEWS = new Map(Object.entries({ '': overview, suspended, tail, usage, actors, actor, run }));
+const VIEWS = new Map(Object.entries({ '': overview, suspended, tail, usage, actors, actor, run, hub, processes, process }));
 const main = document.querySelector('main');
 const jump = document.querySelector('#jump');
 let shown = new AbortController();
@@ -16,11 +18,16 @@ let shown = new AbortController();
 function showNavigation(name, params) {
   const item = (href, text, isCurrent) => h('a', { href, 'aria-current': isCurrent && 'page' }, text);
   const current = params.type ?? params.id?.split(':')[0];
+  const hasActors = session.types.length > 0;
+  const views = [['', 'Overview'], hasActors && ['suspended', 'Suspended'], ['tail', 'Live tail'], ['processes', 'Processes'],
+    ['usage', 'Usage']].filter(Boolean);
   update(document.querySelector('nav'),
-    [['', 'Overview'], ['suspended', 'Suspended'], ['tail', 'Live tail'], ['usage', 'Usage']]
-      .map(([view, text]) => item(url(view), text, view === name)),
-    h('h2', {}, 'Actors'),
+    views.map(([view, text]) => item(url(view), text, view === name)),
+    session.hubs.length > 0 && h('h2', {}, 'Hubs'),
+    session.hubs.map(id => item(url('hub', { hub: id }), id, id === params.hub && name !== 'run')),
+    hasActors && h('h2', {}, 'Actors'),
     session.types.map(type => item(url('actors', { type: type.name }), type.name, type.name === current)));
+  jump.elements.actor.placeholder = hasActors ? 'Open type:name  ( / )' : 'Open a child or pid  ( / )';
   update(document.querySelector('#mode'), session.canWrite ? 'Changes are allowed' : 'Read-only');
 }
 
@@ -32,9 +39,9 @@ function show() {
   const [, name, query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/);
   const params = Object.fromEntries(new URLSearchParams(query));
   document.querySelector('dialog')?.close();
-  document.title = `${params.id ?? params.type ?? (name || 'overview')} · phub console`;
+  document.title = `${params.id ?? params.type ?? params.target ?? params.hub ?? (name || 'overview')} · phub console`;
   main.replaceChildren(live(signal, async () => {
-    session.types = await ask('types', {}, signal);
+    [session.types, session.hubs] = await Promise.all([ask('types', {}, signal), ask('hubs', {}, signal)]);
     showNavigation(name, params);
     return VIEWS.get(name)?.(params, signal) ?? empty('There is no such view.');
   }));
@@ -43,7 +50,9 @@ function show() {
 
 jump.onsubmit = () => {
   const id = jump.elements.actor.value.trim();
-  location.hash = id.includes(':') ? url(id.startsWith('_') ? 'run' : 'actor', { id }) : url('actors', { type: id });
+  const isOfActors = id.startsWith('_') || session.types.some(type => type.name === id.split(':')[0]);
+  if (!isOfActors) location.hash = url('process', { target: id });
+  else location.hash = id.includes(':') ? url(id.startsWith('_') ? 'run' : 'actor', { id }) : url('actors', { type: id });
   jump.reset();
 };
 addEventListener('keydown', event => {

@@ -1,9 +1,10 @@
 // The cluster at a glance.
-import { ask, live } from './api.js';
+import { ask, live, session } from './api.js';
 import { badge, card, childLink, code, counted, duration, empty, h, heading, link, muted, number, sorted, sum, table,
-  update } from './dom.js';
+  tile, update } from './dom.js';
 import { failures, plots } from './plots.js';
 
+const hasActors = () => session.types.length > 0;
 const withCode = text => text.split('`').map((part, i) => (i % 2 ? code(part) : part));
 
 function suspension({ cause, count, nodes }) {
@@ -19,7 +20,7 @@ function otherProblem({ text, child, hub, advice, nodes }) {
     h('p.muted', {}, withCode(advice), nodes && ` On ${nodes.join(', ')}.`)];
 }
 
-function problems(status) {
+export function problems(status) {
   const items = status.problems.map(problem => h('li', {}, badge(problem.severity), h('div', {},
     problem.cause ? suspension(problem) : otherProblem(problem))));
   const errors = (status.errors ?? []).map(error => h('li', {}, badge('recent'), h('div', {}, error.text,
@@ -28,13 +29,13 @@ function problems(status) {
 }
 
 function totals({ hubs, nodes, tasks }) {
-  const tile = (count, text) => h('div.card.tile', {}, h('b', {}, number(count ?? 0)), muted(text));
   const asleep = sum(hubs.map(hub => hub.asleep ?? 0)); // sleepers in PostgreSQL are not counted
   const waiting = sum(hubs.flatMap(hub => Object.values(hub.waiting)));
   return h('div.tiles', {}, tile(nodes.length, nodes[1] ? 'nodes' : 'node'),
     tile(sum(hubs.flatMap(hub => Object.values(hub.running))), 'children awake'),
     asleep > 0 && tile(asleep, 'asleep'), waiting > 0 && tile(waiting, 'waiting to start'),
-    tile(tasks?.running, 'tasks running'), tile(tasks?.waiting, 'tasks waiting'), tile(tasks?.suspended, 'tasks suspended'));
+    hasActors() && [tile(tasks?.running, 'tasks running'), tile(tasks?.waiting, 'tasks waiting'),
+      tile(tasks?.suspended, 'tasks suspended')]);
 }
 
 function nodes(status, counters) {
@@ -53,6 +54,12 @@ function nodes(status, counters) {
       metrics && `${number(metrics.memory_bytes / 2 ** 20)} MiB`, version];
   });
   return card('Nodes', table(['Node', 'State', 'Zone', 'Awake', 'Memory', 'Release'], rows));
+}
+
+function hubs(status) {
+  const rows = status.hubs.map(hub => [link('hub', { hub: hub.id }, hub.id), number(hub.nodes.length),
+    number(sum(Object.values(hub.running))), number(hub.asleep ?? 0), number(sum(Object.values(hub.waiting)))]);
+  return card('Hubs', table(['Hub', 'Nodes', 'Running', 'Asleep', 'Waiting'], rows, `${status.node} runs no hub.`));
 }
 
 // The entries of all nodes' lists, grouped by name.
@@ -84,15 +91,15 @@ function methods(counters) {
 }
 
 export function overview(_, signal) {
-  const graphs = plots(signal);
+  const graphs = hasActors() ? plots(signal) : null;
   const source = muted();
   const details = h('div');
   const summary = live(signal, async () => {
     const { status, counters } = await ask('overview', {}, signal);
-    graphs.add(counters);
+    graphs?.add(counters);
     update(source, `${counted(status.problems.length, 'problem')}, as seen by ${status.node}`);
-    update(details, nodes(status, counters), limits(counters), methods(counters));
+    update(details, nodes(status, counters), hubs(status), hasActors() && [limits(counters), methods(counters)]);
     return [totals(status), problems(status)];
   }, { every: 2000 });
-  return [heading('Overview', source), summary, graphs.element, details];
+  return [heading('Overview', source), summary, graphs?.element, details];
 }

@@ -1,9 +1,11 @@
 // The methods that end on all nodes. Each request renews the nodes' taps, which expire once the page stops asking.
 import { ask, live } from './api.js';
-import { badge, card, childLink, code, counted, duration, filter, h, heading, muted, notice, table, time } from './dom.js';
+import { badge, card, childLink, code, counted, duration, filter, h, heading, link, muted, notice, table, time } from './dom.js';
 
 const MAX_LINES = 200;
 const LEASE_MS = 10000; // of a tap
+
+const subject = ({ actor, is_server: isServer }) => (isServer ? link('process', { target: actor }, actor) : childLink(actor));
 
 export function tail({ target = '' }, signal) {
   const reader = crypto.randomUUID();
@@ -31,10 +33,10 @@ export function tail({ target = '' }, signal) {
 
   return [
     heading('Live tail', muted(`the last ${MAX_LINES} methods, the newest first`), h('button', { onclick }, 'Pause')),
-    filter('tail', { target }, 'target', 'type  or  type:name'),
+    filter('tail', { target }, 'target', 'type,  type:name,  or the id, name or pid of a server'),
     live(signal, async () => {
       if (!isPaused) await poll();
-      const rows = lines.map(line => [time(line.time), childLink(line.actor), code(line.method), line.sender,
+      const rows = lines.map(line => [time(line.time), subject(line), code(line.method), line.sender,
         badge(line.outcome, line.text), duration(line.ms)]);
       return [
         lost > 0 && notice(`${counted(lost, 'line')} lost, because methods end faster than the page reads.`, 'warn'),

@@ -1,19 +1,14 @@
 // What takes the CPU time, the memory and the disks of the nodes.
 import { ask, live } from './api.js';
-import { card, childLink, heading, muted, notice, number, table } from './dom.js';
+import { bytes as size, card, childLink, heading, muted, notice, number, table } from './dom.js';
 
 const PARTS = ['states', 'rows', 'keys', 'journals', 'tasks'];
-
-function size(bytes) {
-  if (!bytes) return muted('–');
-  return bytes < 2 ** 20 ? `${number(bytes / 1024)}\u00a0KiB` : `${number(bytes / 2 ** 20)}\u00a0MiB`;
-}
 
 const silence = ({ silent }) => silent.length > 0 && notice(`No figures from ${silent.join(', ')}.`, 'warn');
 
 function ranking(title, column, answer, valueOf) {
   const rows = answer.rows.map(row => [childLink(row.id, row.hub), valueOf(row), number(row.mailbox), row.node]);
-  return card(title, silence(answer), table(['Actor', column, 'Unread', 'Node'], rows, 'None at the moment.'));
+  return card(title, silence(answer), table([answer.rows.some(row => row.hub !== 'actors') ? 'Child' : 'Actor', column, 'Unread', 'Node'], rows, 'None at the moment.'));
 }
 
 function breakdown({ node, total, types, connections, rest }) {

@@ -1,0 +1,90 @@
+// A hub: its nodes with their children, and the moves, restarts and problems as they happen.
+import { ask, live } from './api.js';
+import { badge, card, childLink, counted, duration, filter, h, heading, link, muted, notice, number, sum, table, tile,
+  time } from './dom.js';
+import { problems } from './overview.js';
+
+const FRESH_MS = 30000; // for which a child stays marked after its event
+const MAX_NAMED = 60; // children of a place. With more, dots stand for them
+const SAMPLE = 8;
+const MAX_DOTS = 200;
+const WAITING = { asleep: 'Asleep', backoff: 'Waiting for a restart', moving: 'Being placed or moved',
+  node_down: 'Waiting for a node', partitioned: 'Waiting for a quorum', state: 'Waiting for a state' };
+
+const byName = new Intl.Collator('en', { numeric: true }).compare;
+
+// 1, 2, 5, 10, 20...: the smallest number of children for a dot with which the largest place fits.
+function dotSize(largest) {
+  const least = Math.max(1, largest / MAX_DOTS);
+  const power = 10 ** Math.floor(Math.log10(least));
+  return power * [1, 2, 5, 10].find(step => power * step >= least);
+}
+
+function chip(hub, id, event) {
+  const element = childLink(id, hub);
+  element.className = `chip ${event?.kind ?? ''}`;
+  element.title = event ? `${id} has ${event.kind}` : id;
+  return element;
+}
+
+function children(map, place, text, perDot) {
+  const { count, ids } = place;
+  const isFresh = event => event.age_ms < FRESH_MS && !event.is_cut && event.id.includes(text);
+  const latest = new Map(map.events.toReversed().map(event => [event.id, event]));
+  const fresh = new Map([...latest].filter(([, event]) => isFresh(event) && event.node === place.node));
+  const chips = names => h('div.chips', {}, names.map(id => chip(map.hub.id, id, fresh.get(id))));
+  const names = ids.map(({ name }) => name).sort(byName);
+  if (count === 0) return muted(text ? 'No child matches.' : 'No child runs here.');
+  if (count <= MAX_NAMED) return chips(names);
+  const sample = [...new Set([...[...fresh.keys()].reverse(), ...names])].slice(0, SAMPLE);
+  return [h('div.dots', { role: 'img', 'aria-label': `${number(count)} children` },
+    Array.from({ length: Math.ceil(count / perDot) }, () => h('i'))),
+  chips(sample), muted(`and ${number(count - sample.length)} more`)];
+}
+
+function places(map, text) {
+  const { nodes, missing = [], drained = [], running } = map.hub;
+  const perDot = dotSize(Math.max(0, ...map.places.map(place => place.count)));
+  const placeOf = node => map.places.find(place => place.node === node) ?? { node, count: 0, ids: [] };
+  const box = (tone, title, state, place) => h(`section.card.place.${tone}`, {},
+    h('h2', {}, h('span', {}, title), state, h('b', {}, number(place.count))),
+    h('div', {}, tone === 'down' ? muted('Children wait for its storage.') : children(map, place, text, perDot)));
+  const stateOf = node => (missing.includes(node) && 'down') || (drained.includes(node) && 'drained') || 'up';
+  const names = [...new Set([...nodes, ...Object.keys(running), ...missing])].sort(byName);
+  const hasDots = map.places.some(place => place.count > MAX_NAMED);
+  return [
+    h('div.places', {},
+      names.map(node => box(stateOf(node), link('processes', { node }, node),
+        [badge(stateOf(node)), map.zones?.[node] && muted(map.zones[node])], placeOf(node))),
+      map.places.filter(place => place.waiting && place.count > 0)
+        .map(place => box(place.waiting === 'asleep' ? 'asleep' : 'waiting', WAITING[place.waiting] ?? place.waiting, null, place))),
+    h('p.bar', {}, h('span.chip.moved', {}, 'moved'), h('span.chip.restarted', {}, 'restarted'),
+      muted(`in the last ${duration(FRESH_MS)}.`, hasDots && ` A dot is ${perDot === 1 ? 'a child' : `${number(perDot)} children`}.`)),
+  ];
+}
+
+function totals({ hub, moves, restarts }) {
+  const waiting = sum(Object.values(hub.waiting));
+  return h('div.tiles', {}, tile(hub.nodes.length, hub.nodes[1] ? 'nodes' : 'node'),
+    tile(sum(Object.values(hub.running)), 'children running'), hub.asleep && tile(hub.asleep, 'asleep'),
+    tile(waiting, 'waiting to start'), tile(moves, moves === 1 ? 'move' : 'moves'),
+    tile(restarts, restarts === 1 ? 'restart' : 'restarts'));
+}
+
+function events({ hub, events: all }, text) {
+  const rows = all.filter(event => event.id.includes(text)).map(event => [time(event.time),
+    event.is_cut ? `${event.id}…` : childLink(event.id, hub.id), badge(event.kind),
+    event.from ? `${event.from} → ${event.node}` : `${event.kind === 'moved' ? 'to' : 'on'} ${event.node}`]);
+  return card('Latest moves and restarts', table(['Time', 'Child', 'Event', 'Where'], rows, 'No child has moved or restarted.'));
+}
+
+export function hub({ hub: id = '', text = '' }, signal) {
+  const source = muted();
+  return [heading(`Hub ${id}`, source), filter('hub', { hub: id, text }, 'text', 'Part of a child\'s id'),
+    live(signal, async () => {
+      const map = await ask('hub', { hub: id, text }, signal);
+      source.textContent = counted(map.problems.length, 'problem');
+      return [map.gaps.map(gap => notice(`${gap}. Its moves and restarts are not shown.`, 'warn')), totals(map),
+        map.problems.length > 0 && problems(map), places(map, text), events(map, text)];
+    }, { every: 1000, maxRest: 3000 })];
+}

@@ -1,0 +1,86 @@
+-- The console's requests about hubs and processes. They change nothing, and wake no child.
+--
+-- Values are sent as the text that `phub inspect` prints.
+local core = require "phub.core"
+local inspection = require "phub.command.base.inspection"
+local out = require "phub.command.base.print"
+local render = require "phub.inspect.values.render"
+local schema = require "phub.internal.schema"
+
+local requests = {} ---@type table<string, phub.console.request>
+
+local ANSWER_MS = 30000
+local ROWS = 100
+local IS_MEASURE = { busy = true, memory = true, mailbox = true, received = true }
+
+local function is_text(value) return type(value) ~= "string" and "a string" or nil end
+local function is_measure(value) return not IS_MEASURE[value] and "busy, memory, mailbox or received" or nil end
+local function unless_empty(text) return text ~= "" and text or nil end
+
+---@param names string[]
+---@return { name: string }[]  which the server escapes
+local function named(names)
+  local list = {}
+  for i, name in ipairs(names) do list[i] = { name = name } end
+  return list
+end
+
+-- A node of 0.8.0 has no view of hubs, but its actors are still shown.
+requests.hubs = { fields = {}, run = function(node)
+  local names, err = node:ask { "hub_map", "names" }
+  if err and err.code == "not_supported" then return {} end
+  return names, err
+end }
+
+requests.hub = { fields = { hub = is_text, text = is_text }, run = function(node, given)
+  local map, err = node:ask({ "hub_map", "read", given.hub, given.text }, ANSWER_MS)
+  if not map then return nil, err end
+  for _, place in ipairs(map.places) do place.ids = named(place.ids) end
+  map.gaps = inspection.gaps(map.failed)
+  map.failed = nil
+  return map
+end }
+
+requests.processes = { fields = { by = is_measure, text = is_text, node = is_text }, run = function(node, given)
+  local filter = { has_all = true, text = unless_empty(given.text), node = unless_empty(given.node) }
+  local ranking = { by = given.by, most = ROWS, keeps_zeros = true }
+  local answer, err = node:ask({ "processes", "list", filter, ranking }, ANSWER_MS)
+  if not answer then return nil, err end
+  return { rows = answer.rows, count = answer.count, gaps = inspection.gaps(answer.failed) }
+end }
+
+---@param value phub.outline
+---@return string
+local function text_of(value) return (render.text(value, ""):gsub("[^\n]+", out.plain)) end
+
+---@param coroutine phub.processes.coroutine|{ doing: string? }
+local function describe_coroutine(coroutine) coroutine.doing = inspection.activity_text(coroutine.activity) end
+
+---@param report table  a phub.processes.report or a phub.inspection.resting
+local function describe(report)
+  local function items(name) return report[name] and report[name].items or {} end
+  if report.state ~= nil then report.state = text_of(report.state) end
+  if report.part then report.part.value = text_of(report.part.value) end
+  if report.activity then describe_coroutine(report) end
+  for _, coroutine in ipairs(items "coroutines") do describe_coroutine(coroutine) end
+  for _, message in ipairs(items "messages") do message.value = text_of(message.value) end
+  for _, timer in ipairs(items "timers") do
+    timer.due = inspection.due_text(timer)
+    if timer.value ~= nil then timer.value = text_of(timer.value) end
+  end
+end
+
+local INSPECT_FIELDS = { target = is_text, hub = is_text, path = is_text, skip = schema.integer(0, 1 << 40) }
+
+requests.inspect = { fields = INSPECT_FIELDS, run = function(node, given)
+  local query = { hub = unless_empty(given.hub), skip = given.skip > 0 and given.skip or nil }
+  local problem = inspection.set_path(query, unless_empty(given.path))
+  if problem then return nil, core.error("invalid_argument", problem) end
+  local found, err = inspection.read(node, given.target, query)
+  if not found then return nil, err end
+  for _, report in ipairs(found.reports) do describe(report) end
+  for _, child in ipairs(found.resting) do describe(child) end
+  return found
+end }
+
+return requests
