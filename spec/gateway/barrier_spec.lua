@@ -1,6 +1,6 @@
 -- The round trips after which all nodes know a subscription, on simulated nodes.
 local ask = require "phub.peer.ask"
-local barrier = require "phub.gateway.live.barrier"
+local barrier = require "phub.actor.barrier"
 local core = require "phub.core"
 local testing = require "phub.testing"
 

@@ -36,6 +36,16 @@ describe("time that passes", function()
     end)
   end
 
+  it("reaches the deadline of a task's wait, and does not count an endless wait as running", function()
+    local app = box('self.is_open = true actor.task "review"', 'reads = { "decision" }') .. [[
+      function Box:decision() return self.value end
+      function Box:expire() self.has_expired = true end
+      function Box.tasks.review(owner) if not actor.wait(%s, "decision") then assert(owner:expire()) end end ]]
+    local rules = "return { at_rest = function(w) return not w.is_final or w.actors.box.a.has_expired == true end }"
+    assert.equal("passes", replay(app:gsub("%%s", "730 * 86400000"), rules))
+    assert.matches("error: rule: [^(]*$", replay(app:gsub("%%s", "math.huge"), rules))
+  end)
+
   it("includes the end of a run in the step `rest`", function()
     local app = box(LOAN) .. DUE
     assert.matches("overdue", replay(app, nil, { go("a", 1), { "rest" }, go("a", 2) }))

@@ -12,7 +12,7 @@ local sleep, MINUTE = process.sleep, 60000
 local function send(text) return http.request { url = "https://mail.test/", body = tostring(text), timeout = 500 } end
 os.getenv = dofile %q
 package.path = package.path .. ";" .. %q
-local Job = actor("job", {})
+local Job = actor("job", { reads = { %s } })
 function Job:begin() self.task = actor.task "run" return actor.now() end
 function Job:cancel() return actor.cancel_task(self.task) end
 function Job:note(text) send(text) end
@@ -35,7 +35,7 @@ end
 function Task:write(body, members)
   local out <close> = assert(io.open(self.file, "w"))
   out:write(self.version == 3 and OLD_JOURNALS or "")
-  out:write(PROGRAM:format(self.env_file, self.file .. "_?", body, members or ""))
+  out:write(PROGRAM:format(self.env_file, self.file .. "_?", self.reads, body, members or ""))
 end
 
 --- Replaces the module "helper", which the next deploy loads.
@@ -53,11 +53,13 @@ end
 
 --- Begins a task with this body. Options: `members` is more code, and `version` is 3 for the journal of 0.4.0.
 --- `env` has the results of os.getenv, and a spec may change `task.env` before a deploy. `helper` is a module.
+--- `reads` names a reader among the members.
 --- A request with the text "late" times out, until the spec sets `is_repaired`.
 function deployed_task.begin(body, options)
   options = options or {}
   local self = setmetatable({ file = os.tmpname(), version = options.version, sent = {}, keys = {} }, Task)
   self.env, self.env_file = options.env or {}, os.tmpname()
+  self.reads = options.reads and ("%q"):format(options.reads) or ""
   self:write_env()
   self:write(body, options.members)
   if options.helper then self:write_helper(options.helper) end

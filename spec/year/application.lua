@@ -34,7 +34,7 @@ local function declare_account(settings)
   local Account = actor("account", {
     state = { log = {}, length = 0, sizes = {} },
     rows = { papers = {} },
-    reads = { "read", "read_papers" },
+    reads = { "read", "read_papers", "decision" },
     view = function(state) return { log = state.log } end,
     allow = function() return true end,
     sleep_after = settings.sleep_after,

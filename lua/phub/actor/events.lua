@@ -16,7 +16,7 @@ local schema = require "phub.internal.schema"
 
 local events = {}
 
---- The question of phub.gateway.live.barrier. Any answer will do.
+--- The question of phub.actor.barrier. Any answer will do.
 events.PING = "events_ping"
 ask.handle(events.PING, function() return true end)
 

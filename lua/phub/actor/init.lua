@@ -194,6 +194,14 @@ function actor.cancel_task(id) return owner.cancel(id) end
 ---@return table<integer, phub.error> errors  of those items
 function actor.map(name, items, options) return map.run(name, items, options) end
 
+--- In a task: returns the first result of this reader of the owner that is neither nil nor false.
+---@param ms number  after which the result is nil and the error `timeout`
+---@param reader string
+---@param ... any  its arguments
+---@return any
+---@return phub.error?
+function actor.wait(ms, reader, ...) return require "phub.actor.waits".wait(ms, reader, ...) end
+
 --- Calls up to 1,000 different actors at once, and waits for all: `actor.all { { Wallet("ann"), "pay", 10 }, ... }`.
 ---@param list phub.actor.listed_call[]
 ---@return any[] results  in the order of the list; false for a call that was refused or has failed

@@ -18,6 +18,7 @@ local messages = require "phub.actor.base.messages"
 local mistakes = require "phub.actor.base.mistakes"
 local observers = require "phub.actor.observe.observers"
 local once = require "phub.once"
+local owner = require "phub.actor.tasks.owner"
 local registry = require "phub.actor.base.registry"
 local states = require "phub.actor.state.states"
 local stores = require "phub.rows.store"
@@ -50,10 +51,14 @@ local function pack_as_json(result)
   return text and core.once_pack({ text, is_json = true }, "reply")
 end
 
+-- A call gets true from a reader that returns nothing, but that must not end a wait.
+local function awaited_reply(value, reason, details) return messages.reply(value, reason, details) end
+
 local function call_method(reader, data, message)
   local def = reader.def
   local self = data or states.adopt(def, core.copy(def.state))
-  local reply, drops_reason = messages.reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
+  local to_reply = message.is_awaited and awaited_reply or messages.reply
+  local reply, drops_reason = to_reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
   if drops_reason then mistakes.warn_of_false(def, message[1]) end
   if reader.call then reader.call.reply = reply end
   return message.takes_json and pack_as_json(reply[1]) or once.pack(reply, "reply")
@@ -125,6 +130,17 @@ local function read_saved(child, def, name, message, call)
   return outcome_of(reader, message, ok, result)
 end
 
+--- The same for actor.wait. Nothing waits between the fence and the taking of the state.
+---@param child phub.once.instance
+local function read_fenced(child, def, name, message, call)
+  local is_listed = not child.ended and owner.has_saved_task(child.pid, message.task)
+  if is_listed == nil then return nil end
+  if not is_listed then return { reply = once.pack({ cancelled = true }, "reply"), is_fenced = true } end
+  local outcome = read_saved(child, def, name, message, call)
+  if outcome then outcome.is_fenced = true end
+  return outcome
+end
+
 ---@return phub.once.outcome?  nil: the actor does not run here, or this node's code has no such reader
 local function read_here(def, name, id, pid, body, timeout)
   local message = core.once_unpack(body)
@@ -132,7 +148,7 @@ local function read_here(def, name, id, pid, body, timeout)
   if not (child and def and def.readers and def.readers[message[1]]) then return nil end
   local call = begin_read(def, id, message)
   local result = once.perform_read(function()
-    local outcome = read_saved(child, def, name, message, call)
+    local outcome = (message.is_awaited and read_fenced or read_saved)(child, def, name, message, call)
     return outcome and child:checkpoint() and outcome or nil
   end, timeout)
   -- A read may fail only because the actor's process has ended, and then it has to be repeated.
@@ -252,6 +268,24 @@ function readers.call(def, id, message, timeout)
   if body then outcome, err = read(def, id, body, timeout or TIMEOUT_MS) end
   if not outcome then return nil, err end
   return once.result(outcome)
+end
+
+--- One read of actor.wait. An outcome with `is_fenced` is of a state that lists the task, or has the reply `cancelled`.
+---@param def phub.actor.definition
+---@param id string
+---@param message phub.actor.message
+---@param timeout number
+---@return phub.once.outcome?
+---@return phub.error?
+function readers.look(def, id, message, timeout)
+  local body = once.pack(message, "message")
+  local outcome, err = read(def, id, body, timeout)
+  local may_be_of_old_node = outcome and outcome.reply and not outcome.is_fenced
+  if not (may_be_of_old_node and core.once_unpack(outcome.reply)[1] == true) then return outcome, err end
+  -- A node of 0.8.0 answers true if the reader has returned nothing, so this node has to run the reader.
+  outcome, err = read_fetched(def, id:sub(#def.name + 2), body, timeout)
+  if outcome or err then return outcome, err end
+  return nil, core.error("old_members", "the actor's rows are on a node of 0.8.0")
 end
 
 once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin)

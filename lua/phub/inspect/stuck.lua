@@ -106,6 +106,15 @@ local function outbox_text(status)
   return queues[1] and ("%s (%s)"):format(text, table.concat(queues, ", ")) or text
 end
 
+---@param run phub.once.timeline  that has a due time
+---@return string
+local function pause_text(run)
+  local wait, time = run.wait, stuck.time_text(run.due)
+  if not wait then return "sleeps until " .. time end
+  local text = ("waits for %s until %s"):format(wait.text, time)
+  return wait.problem and ("%s, and cannot read its owner: %s"):format(text, wait.problem) or text
+end
+
 --- What `phub why` adds about an instance.
 ---@param status phub.once.status
 ---@return string[]
@@ -114,7 +123,7 @@ function stuck.texts(status)
   if status.ended then texts[1] = "has ended, and stays only for its outbox, receipts and keys" end
   local run = status.run
   if run and run.task then texts[#texts + 1] = "belongs to " .. run.task.owner end
-  if run and run.due and not suspended then texts[#texts + 1] = "sleeps until " .. stuck.time_text(run.due) end
+  if run and run.due and not suspended then texts[#texts + 1] = pause_text(run) end
   if suspended then
     texts[#texts + 1] = ("is suspended after %d attempts: %s; its journal is: %s")
       :format(suspended.attempts, suspended.error, table.concat(suspended.journal, "; "))

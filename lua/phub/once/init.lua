@@ -6,6 +6,7 @@ local call_sites = require "phub.once.replay.call_sites"
 local callback = require "phub.once.callback"
 local caller = require "phub.once.delivery.caller"
 local cancels = require "phub.once.delivery.cancels"
+local conditions = require "phub.once.effects.conditions"
 local contexts = require "phub.once.base.context"
 local control = require "phub.once.control"
 local core = require "phub.core"
@@ -131,6 +132,7 @@ once.erase = erasure.request
 -- ---- Tasks
 
 once.run_task = waits.run_task
+once.await_condition = conditions.await
 once.is_retracing = waits.is_retracing
 once.check_complete = waits.check_complete
 once.recorded_call = waits.recorded_call

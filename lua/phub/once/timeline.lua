@@ -9,7 +9,7 @@ local values = require "phub.once.base.values"
 local timeline = {}
 
 ---@class phub.once.timeline_item  times are in ms since 1970
----@field kind "call"|"cast"|"step"|"start"|"stop"|"sleep"
+---@field kind "call"|"cast"|"step"|"start"|"stop"|"sleep"|"wait"
 ---@field text string
 ---@field state "done"|"failed"|"pending"
 ---@field hub? string
@@ -21,7 +21,8 @@ local timeline = {}
 ---@field message string
 ---@field began? number
 ---@field task? phub.once.task
----@field due? number  of the sleep that the journal ends with
+---@field due? number  of the sleep or wait that the journal ends with
+---@field wait? { text: string, problem?: string }  what that wait asks, and why its last read has failed
 ---@field cause? phub.cause  of the suspension
 ---@field journal phub.once.timeline_item[]  the last 200
 ---@field omitted? integer  earlier items
@@ -56,8 +57,10 @@ function timeline.entry_text(entry, host)
   if entry.refusal then return text .. ": refused", "failed" end
   if entry.sent then return text .. ": sent", "done" end
   if entry.kind == "cast" then return text .. ": not sent", "pending" end
+  if entry.wait and not outcome then return text .. ": no result yet", "pending" end
   if not outcome or outcome.is_pending then return text .. ": outcome unknown", "pending" end
   if outcome.error ~= nil then return text .. ": failed with " .. core.text(outcome.error), "failed" end
+  if entry.wait and core.once_unpack(outcome.reply).n == 0 then return text .. ": timed out", "done" end
   if entry.sql then
     local summary, state = sql_summary(entry)
     return text .. ": " .. summary, state
@@ -118,7 +121,8 @@ end
 
 local function entry_item(entry, host)
   local text, state = timeline.entry_text(entry, host)
-  return { kind = entry.kind, text = text, state = state, hub = entry.hub, child = entry.child, at = entry.at }
+  local kind = entry.wait and "wait" or entry.kind
+  return { kind = kind, text = text, state = state, hub = entry.hub, child = entry.child, at = entry.at }
 end
 
 -- The entries and the sleeps. A sleep stands before the action that has followed it.
@@ -149,11 +153,14 @@ function timeline.of(self)
     table.insert(items, record.kind and entry_item(record, self.host) or sleep_item(record))
   end
   local attempt_began = run and core.wall() - math.floor(core.now() - run.began_at)
+  local waiting = journal and due_times.open_wait(journal)
+  local question = waiting and entries.text(waiting.body, self.host.describe_message)
   return {
     message = timeline.message_text(self, message),
     began = message.notes and message.notes[0] or attempt_began,
     task = self.host.describe_task(self.state),
     due = journal and due_times.of(journal),
+    wait = question and { text = question, problem = run and run.wait_problem },
     cause = timeline.cause(self),
     journal = items,
     omitted = omitted > 0 and omitted or nil,

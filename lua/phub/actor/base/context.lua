@@ -48,7 +48,7 @@ end
 function context.is_instance(state) return getmetatable(state) == Instance end
 
 -- The functions of phub.actor that a task may use. The others would act on its hidden actor.
-local IN_TASKS = { name = true, caller = true, step = true, map = true, emit = true, changed = true }
+local IN_TASKS = { name = true, caller = true, step = true, map = true, emit = true, changed = true, wait = true }
 
 --- The instance whose method or task is running; nil outside methods and inside steps.
 ---@return phub.actor.instance?

@@ -159,12 +159,7 @@ end
 local function is_orphan(instance)
   local job = instance.data and instance.data.job
   if not job then return false end
-  local message = messages.new(owner.PROBE)
-  message.task = job.task
-  local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, PROBE_MS)
-  if reply then return reply.cancelled == true end
-  if err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return true end
-  return nil
+  return owner.is_unlisted(job, PROBE_MS)
 end
 
 --- Declares the hidden type that runs the tasks of a program's type.

@@ -15,6 +15,7 @@ local notices = {}
 
 local TOPIC_BYTES = 255
 local MAX_STATE_BYTES = 4096
+local RETRY_MS = 1000
 -- A subscriber skips most states of an actor that changes often. A read now and then is cheaper than a state in each notice.
 local MIN_GAP_MS, MAX_SKIPPED = 10, 2
 -- A subscriber takes no message during a read. Meanwhile a burst of events may arrive, each with a copy of the state.
@@ -54,6 +55,12 @@ local function notice_with_state(instance)
   end
 end
 
+-- A waiting task reads only after a notice, so one that has failed for lack of memory is repeated.
+---@param topic string
+local function repeat_notice(topic)
+  repeat core.sleep(RETRY_MS) until select(2, pcall(core.publish, topic, true)) == true
+end
+
 --- Publishes a notice for the calling actor, after it has saved `instance.data`. The first notice of an instance carries no
 --- state, because a new instance also announces the state that it has loaded.
 ---@param instance phub.actor.announcer
@@ -63,6 +70,7 @@ function notices.announce(instance)
   instance.topic, instance.announced_at = instance.topic or notices.topic(select(2, core.once_child())), now
   local may_carry_state = previous and now - previous >= MIN_GAP_MS and instance.data
   instance.owes_notice = not core.publish(instance.topic, may_carry_state and notice_with_state(instance) or true)
+  if instance.owes_notice then core.spawn(repeat_notice, instance.topic) end
 end
 
 -- ---- a subscriber --------------------------------------------------------------------------------

@@ -54,6 +54,13 @@ end
 ---@return any
 function records.get(instance, group, key) return read(instance, format.name(prefix_of(group), key)) end
 
+--- The value as last saved by the actor with this pid, on this node. False if its register is lost.
+---@param pid phub.pid
+---@param group string
+---@param key phub.rows.key
+---@return any
+function records.saved(pid, group, key) return core.once_saved_record(pid, format.name(prefix_of(group), key)) end
+
 --- Changes a value with the method's commit. nil removes it.
 ---@param instance phub.actor.instance
 ---@param group string

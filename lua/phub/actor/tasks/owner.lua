@@ -8,6 +8,7 @@ local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
 local program = require "phub.internal.program"
 local records = require "phub.actor.state.records"
+local registry = require "phub.actor.base.registry"
 local schema = require "phub.internal.schema"
 
 local owner = {}
@@ -108,6 +109,29 @@ function owner.intercept(instance, message)
   if message[1] ~= owner.ENDED then return nil end
   records.put(instance, TASKS, message.task, nil)
   return DONE
+end
+
+--- The fence for a reader: whether the actor with this pid, on this node, lists the task in its last save.
+---@param pid phub.pid
+---@param task string
+---@return boolean?  nil: its records cannot be read
+function owner.has_saved_task(pid, task)
+  local name = records.saved(pid, TASKS, task)
+  if name == false then return nil end
+  return name ~= nil
+end
+
+--- Asks the job's owner, and wakes it for that. Not for a callback.
+---@param job phub.actor.job
+---@param timeout number
+---@return boolean?  nil: the owner has not answered
+function owner.is_unlisted(job, timeout)
+  local message = messages.new(owner.PROBE)
+  message.task = job.task
+  local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, timeout)
+  if reply then return reply.cancelled == true end
+  if err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return true end
+  return nil
 end
 
 --- The child ids of the tasks that the calling actor has saved.

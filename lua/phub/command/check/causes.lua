@@ -127,6 +127,7 @@ function causes.of_entry(entry)
   if entry.sql then return entry.is_query and "an SQL read" or "an SQL transaction" end
   if entry.request then return ("a %s request"):format(entry.request.summary:match "^%S*") end
   if entry.marker then return ('the marker "%s"'):format(causes.of_name(entry.marker)) end
+  if entry.wait then return ('the wait for "%s"'):format(entry.name:match " (.*)") end
   if entry.kind == "step" then return ('the step "%s"'):format(causes.of_name(entry.name or "")) end
   if entry.child then return of_message(entry) end
   return ("a %s of children"):format(entry.kind)

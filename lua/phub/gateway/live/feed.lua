@@ -3,7 +3,7 @@
 -- Views never go backwards, even across connections and nodes: a feed's reads do not overlap, a watcher begins with the
 -- result of a read that began after it had joined, and a notice replaces a read only if its state is provably no older than
 -- the last one (phub/actor/state/notices.lua). A crash after a commit loses the notice, so reads remain the fallback.
-local barrier = require "phub.gateway.live.barrier"
+local barrier = require "phub.actor.barrier"
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local json = require "phub.json"
@@ -49,7 +49,7 @@ local GIVE_UP_MS = 10000 -- of failed reads. The watchers are closed, so that th
 ---@field package announced? phub.actor.notice  with a state, which waits for the end of the pause
 ---@field package is_behind boolean  only a read makes sure that the state is as new as the events that have arrived
 ---@field package is_known? true  a barrier has followed the subscription and the last change of the nodes
----@field package barrier? phub.gateway.barrier  that was not passed in time
+---@field package barrier? phub.actor.barrier  that was not passed in time
 ---@field package heard? table<any, true>  once events no longer wait for that barrier: the nodes that have sent some
 ---@field package relay? phub.gateway.relay  once a watcher has wanted events
 ---@field package results? phub.gateway.results  once a reader has been watched

@@ -10,6 +10,7 @@ local values = {}
 ---@field is_interrupted? true  a cancel has ended the step before its function began
 ---@field is_rolled_back? true  of an SQL transaction: no attempt has written anything, or ever will
 ---@field had_effect? true  in spite of the error, unless it is `unchanged`. Such a call is never made again
+---@field is_fenced? true  of a read for actor.wait: see lua/phub/actor/readers.lua
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field changes? phub.once.changes  of a step: the fields of the state that its function has changed
 ---@field row_changes? phub.once.row_changes  of a step: the same for rows

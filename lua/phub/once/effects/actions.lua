@@ -82,8 +82,7 @@ function actions.send(run, message)
 end
 
 -- Casts to the target of a call cannot wait for the commit, because they come first.
-local function send_casts_before(self, run, call)
-  local address = values.address(call.hub, call.child)
+local function send_casts_to(self, run, address)
   local casts = run.cast_targets[address]
   if not casts then return end
   for _, cast in ipairs(casts) do
@@ -95,8 +94,19 @@ local function send_casts_before(self, run, call)
   run.cast_targets[address] = {}
 end
 
+--- Moves all casts of the run to the outbox, atomically with the next save. Their entries must be written.
+---@param self phub.once.instance
+---@param run phub.once.run
+function actions.send_casts(self, run)
+  for number = (run.flushed_casts or 0) + 1, #run.casts do
+    local message = run.casts[number].message
+    if run.casts[number].number then send_casts_to(self, run, values.address(message.hub, values.id_of(message.to))) end
+  end
+  run.flushed_casts = #run.casts
+end
+
 local function send(self, run, entry, message)
-  if run.cast_targets then send_casts_before(self, run, entry) end
+  if run.cast_targets then send_casts_to(self, run, values.address(entry.hub, entry.child)) end
   return outbox.add_call(self, message)
 end
 

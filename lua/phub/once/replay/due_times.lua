@@ -93,10 +93,20 @@ function due_times.check_not_early(self, run)
   if log:is_midway() and not log.list[log.number].at then divergence.at_sleep(run, CUT_SHORT) end
 end
 
---- The wall time at which the sleep is due that a stored journal ends with; nil if it ends otherwise.
+--- The entry of the wait that a stored journal ends with.
+---@param journal phub.once.journal
+---@return phub.once.entry?
+function due_times.open_wait(journal)
+  local last = journal.entries[#journal.entries]
+  return last and last.wait and not last.outcome and last or nil
+end
+
+--- The wall time at which the sleep or wait is due that a stored journal ends with; nil if it ends otherwise.
 ---@param journal phub.once.journal
 ---@return number?
 function due_times.of(journal)
+  local waiting = due_times.open_wait(journal)
+  if waiting then return waiting.wait.due end
   if journal.sleeps then
     local last = journal.sleeps[#journal.sleeps]
     return last and not last.at and last.due or nil

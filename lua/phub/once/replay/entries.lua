@@ -15,6 +15,7 @@ local entries = {}
 ---@field is_reading? true  a step that reads the clock or draws a random number
 ---@field is_query? true  a step that waits but only reads, as `find` does
 ---@field is_kept? true  of an SQL read or a find, since 0.7.0: see reads.keep
+---@field wait? { ms: integer, due: integer }  of a step that is a wait, since 0.9.0: see effects/conditions.lua
 ---@field is_read_only? true  a step of the program with the option read_only, since 0.6.0
 ---@field sql? string  of a step of phub.sql, since 0.6.0: "transaction", or the digest of a read
 ---@field texts? integer  of an unnamed transaction: a digest of the strings in its function
@@ -157,9 +158,14 @@ local function is_same_request(recorded, new)
   return recorded.url == new.url and recorded.body == new.body
 end
 
+local function is_same_body(recorded, new)
+  return recorded.body == new.body or values.digest(recorded.body) == values.digest(new.body)
+end
+
 -- 0.2.0 has recorded no names of steps, and 0.3.0 only the method and the host of a request.
 local function is_same_step(recorded, new)
   if recorded.marker or new.marker then return recorded.marker == new.marker end
+  if recorded.wait or new.wait then return recorded.wait and new.wait and is_same_body(recorded, new) or false end
   if recorded.sql ~= new.sql then return false end
   if recorded.request then return new.request ~= nil and is_same_request(recorded.request, new.request) end
   return recorded.name == nil or recorded.name == (new.request and new.request.summary or new.name)
@@ -172,8 +178,7 @@ end
 function entries.match(recorded, new)
   if recorded.kind ~= new.kind or recorded.hub ~= new.hub or recorded.child ~= new.child then return false end
   if new.kind == "step" then return is_same_step(recorded, new) end
-  if recorded.is_void then return false end
-  return recorded.body == new.body or values.digest(recorded.body) == values.digest(new.body)
+  return not recorded.is_void and is_same_body(recorded, new)
 end
 
 --- A packed value as text. A host can give its own text with describe_message and describe_reply.
@@ -195,6 +200,7 @@ end
 ---@return string
 function entries.describe(entry, host)
   if entry.marker then return ("the marker %q"):format(entry.marker) end
+  if entry.wait then return "a wait for " .. entries.text(entry.body, host.describe_message) end
   if entry.kind == "step" then return (entry.name or "") == "" and "a step" or ("the step %q"):format(entry.name) end
   if entries.is_request(entry) then
     return ("a %s of %s"):format(entry.kind, table.concat(core.once_unpack(entry.body), ", "))

@@ -31,6 +31,22 @@ function retries.mark_failure(self, run)
   head.has_diverged = run.divergence ~= nil or nil
 end
 
+--- Ends the suspension of a task, atomically with the next save. False if it has none.
+---@param self phub.once.instance
+---@return boolean
+function retries.recover(self)
+  local head = self.journal and self.journal.head
+  if not (head and head.failed_after) then return false end
+  head.error = nil
+  head.attempts = nil
+  head.failed_after = nil
+  head.failed_reads = nil
+  head.has_diverged = nil
+  self:or_crash(self.put, self, instances.JOURNAL, head)
+  self:log("info", "has passed the error that had suspended it")
+  return true
+end
+
 --- Ends the suspension of a task whose replay has passed the place of its error. A method stays suspended until its
 --- commit, but a task may go on for days. Other code counts its places differently, so a divergence is passed only at
 --- the journal's end.
@@ -42,14 +58,7 @@ function retries.check_recovery(self, run, is_at_end)
   if not (head and head.failed_after) then return end
   local has_passed = is_at_end
   if not head.has_diverged then has_passed = has_come_further(head, run) end
-  if not has_passed then return end
-  head.error = nil
-  head.attempts = nil
-  head.failed_after = nil
-  head.failed_reads = nil
-  head.has_diverged = nil
-  self:or_crash(self.put, self, instances.JOURNAL, head)
-  self:log("info", "has passed the error that had suspended it")
+  if has_passed then retries.recover(self) end
 end
 
 -- ---- Repeating the last failure

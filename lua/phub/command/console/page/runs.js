@@ -22,6 +22,8 @@ function activity({ step, limit, retries_in: retry, waits_for: call, obstacle, r
   if (retry != null) return `Repeats its request in ${duration(retry)}`;
   if (call) return ['Waits for the reply of ', childLink(call.child, call.hub)];
   if (step) return `Has been in this step for ${duration(step.ms)}`;
+  if (run?.wait?.problem) return `Cannot read its owner: ${run.wait.problem}`;
+  if (run?.wait) return ['Waits for ', code(run.wait.text), ' until ', due(run.due)];
   return run?.due ? ['Sleeps until ', due(run.due)] : 'Running';
 }
 

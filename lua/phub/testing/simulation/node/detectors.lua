@@ -13,6 +13,7 @@ local states = require "phub.actor.state.states"
 local detectors = {}
 
 local MAX_STATE_BYTES = 4096 -- of a state that guides the search
+local ENDLESS_MS = 1 << 50
 local YEAR_MS = 365 * 86400000
 local LIBRARIES = "/lua/5%.%d/" -- in the paths at which Debian and LuaRocks install modules
 
@@ -147,12 +148,22 @@ end
 ---@field suspended? string
 ---@field failing_cast? true
 
+--- Nil for a task that waits without a deadline, which no jump of the clocks would reach.
+---@param pid phub.pid
+---@return true?
+local function can_advance(pid)
+  local status = core.alive(pid) and once.status(pid)
+  local run = status and status.run
+  local is_endless = run and run.wait and run.due >= ENDLESS_MS
+  return not is_endless or nil
+end
+
 ---@return phub.simulation.activity
 function detectors.activity()
   local activity, oldest = {}, nil
   for call, pid in pairs(running) do
     if call.kind == "task" then
-      activity.task = true
+      activity.task = activity.task or can_advance(pid)
     elseif core.alive(pid) and not (oldest and oldest.began_at < call.began_at) then
       oldest = call
     end

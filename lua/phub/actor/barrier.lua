@@ -1,6 +1,6 @@
 -- Finds out when all nodes know the subscriptions that this node has made so far. Until then they publish past it.
 --
--- A node learns of a subscription before any later message, so one round trip to each is enough. All feeds share it.
+-- A node learns of a subscription before any later message, so one round trip to each is enough. All subscribers share it.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local events = require "phub.actor.events"
@@ -12,12 +12,12 @@ local RETRY_MS = 100
 -- The last three are answers. After any other error, the node may not know the subscriptions yet.
 local ENDS_WAIT = { noconnection = true, not_supported = true, exit = true, malformed = true }
 
----@class phub.gateway.barrier
+---@class phub.actor.barrier
 ---@field is_passed boolean
 ---@field passed phub.future.object
 ---@field late phub.pid[]  get the message "wake" when it is passed
 
-local upcoming ---@type phub.gateway.barrier?
+local upcoming ---@type phub.actor.barrier?
 local asker    ---@type phub.pid?
 
 ---@param name string
@@ -51,7 +51,7 @@ local function ping_all(is_done)
 end
 
 local function warn(problem)
-  core.log("warn", "gateway: events are delayed for new watches until all nodes answer: " .. tostring(problem))
+  core.log("warn", "events are delayed for new watches and waits until all nodes answer: " .. tostring(problem))
 end
 
 --- Returns once every node has answered or is lost.
@@ -79,7 +79,7 @@ end
 
 --- Waits for up to `ms`. If that is not enough, the calling process gets the message "wake" later.
 ---@param ms number
----@return phub.gateway.barrier?  nil if it is passed
+---@return phub.actor.barrier?  nil if it is passed
 function barrier.await(ms)
   if not core.node_started() or not core.node_list()[1] then return nil end
   upcoming = upcoming or { is_passed = false, passed = core.future_new(), late = {} }
