@@ -50,9 +50,10 @@ end
 
 function changes.distribution(plan) plan.max_load = not plan.replicates and 1.1 or nil end
 
---- Only where all children are durable, and so keep a single instance. A static one would be refused.
+--- Only where all children are durable, and so keep a single instance.
+--- A static child or PostgreSQL would be refused.
 function changes.replication(plan)
-  if plan.handover or plan.max_load then return end
+  if plan.handover or plan.max_load or plan.database then return end
   for _, child in pairs(plan.children) do
     if child.static then return end
   end
