@@ -1,10 +1,11 @@
--- Stops and messages by id follow a child that moves.
+-- Stops, restarts and messages by id follow a child that moves.
 local phub = require "phub"
 local testing = require "phub.testing"
 
 local function setup(migration, handover)
   local job = { start_ms = 0 }
   function job.start(traps)
+    if job.cannot_start then return nil, "not now" end
     phub.process.sleep(job.start_ms)
     return phub.gen_server.start_link(job, traps)
   end
@@ -83,4 +84,19 @@ it("a call from a leaving node does not overtake its cast, although a join chang
   cluster:sleep(5000)
   local counts = cluster[2]:run(function() return package.loaded.job.counts end)
   assert.equal(("1"):rep(COUNT), table.concat(counts))
+end)
+
+it("restart_child gives a fresh state to a child that backs off with the state of a move", function()
+  local cluster <close> = testing.cluster { nodes = 2, setup = function() setup("cold_swap", true) end }
+  cluster[1]:run(start_on, cluster[2].name, "j", false, false)
+  cluster[1]:run(function()
+    assert(phub.cast("h", "j", 0) and phub.call("h", "j", "count") == 1)
+    package.loaded.job.cannot_start = true
+  end)
+  cluster[2]:stop()
+  assert.equal(0, cluster[1]:run(function()
+    package.loaded.job.cannot_start = false
+    assert(phub.restart_child("h", "j"))
+    return phub.call("h", "j", "count")
+  end))
 end)

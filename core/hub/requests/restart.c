@@ -59,7 +59,6 @@ void ph__restart_here(ph_hub *h, ph_child *c, ph_restart_manner manner) {
   ph_spec *old = ph_spec_ref(c->spec); /* a start function may still use it */
   ph__child_adopt_spec(c);
   if (c->state == PH_CH_STARTING) {
-    if (ph__move_of(c)) ph__state_release(ph__move_of(c)); /* a restart gives a fresh state */
     ph__child_stop(h, c); /* it is placed again, or backs off; c may be freed */
   } else {
     ph__child_again(c);
@@ -100,11 +99,17 @@ bool ph__restart_outdated(ph_hub *h, ph_child *c) {
   return true;
 }
 
+/* A restart gives a fresh state, also to a child whose move has kept one for its next start. */
+static void restart_on_request(ph_hub *h, ph_child *c) {
+  if (!c->proc && ph__move_of(c)) ph__state_release(ph__move_of(c));
+  ph__restart_here(h, c, PH_MANNER_PLAIN);
+}
+
 int ph_hub_restart(ph_hub *h, const char *id, size_t len) {
   ph_row *r = ph_hub_find(h, id, len);
   int err = check(h, r, NULL);
   if (r) ph__sleeper_awaited(h, r);
-  if (!err && r->child) ph__restart_here(h, r->child, PH_MANNER_PLAIN);
+  if (!err && r->child) restart_on_request(h, r->child);
   return err;
 }
 
@@ -165,7 +170,7 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
     if (r->child && awaits_claim(h, r->child)) return PH_EAGAIN;
     err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);
   }
-  if (!err && r->child) ph__restart_here(h, r->child, PH_MANNER_PLAIN);
+  if (!err && r->child) restart_on_request(h, r->child);
   return err;
 }
 
