@@ -126,6 +126,7 @@ static void turn(ph_timer *t) {
   if (h->cfg.store) next = earlier(next, ph__verify_run(h));
   if (ph__restores(h) && h->cfg.founding_size > 1) ph__footing_check(h); /* the roster counts */
   next = earlier(next, ph__reserve_run(h));
+  ph__trial_look(h);
   ph__flush(h);
   ph__greet_clusters(h);
   ph__greet_releases(h);
@@ -170,6 +171,7 @@ static void tick(ph_timer *t) {
   if (h->placement.ring_stale) ph__view_changed(h);
   ph__meta_tick(h);
   ph__able_tick(h);
+  ph__rejections_tick(h);
   ph__ended_tick(h);
   ph__durable_tick(h);
   ph__place_undecided(h); /* a question or an answer may have been lost */

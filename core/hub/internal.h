@@ -27,8 +27,8 @@
  *
  * The files beside this one tie the rooms together: hub.c, a hub's beginning, its turns and its
  * end; leave.c, its orderly end; drain.c, all children go and the hub stays; unsteady.c, the
- * same while the node keeps dropping out; frame.c gives each
- * message to its room; node.c has all hubs of a node, and tells them which nodes come and go;
+ * same while the node keeps dropping out; trial.c, its first children after a join; frame.c gives
+ * each message to its room; node.c has all hubs of a node, and tells them which nodes come and go;
  * standby.c answers for them while Lua is stalled; stats.c reports to operators; memdb.c simulates
  * a database. hub.h, stats.h, database.h, state.h and strategy.h are for those who host a hub. */
 #ifndef PH_HUB_INTERNAL_H
@@ -329,6 +329,8 @@ bool ph__leave_done(ph_hub *h); /* a step; true: the hub may go */
 /* ---- drain.c */
 void ph__drains_end(ph_hub *h);
 void ph__drain_announce(ph_hub *h); /* after a change of life.is_drained or life.is_unsteady */
+/* ---- trial.c */
+void ph__trial_look(ph_hub *h);
 /* ---- unsteady.c */
 uint64_t ph__unsteady_look(ph_hub *h); /* returns when to call again, ns */
 /* ---- unused_nodes.c */

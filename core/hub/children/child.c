@@ -315,7 +315,10 @@ void ph__child_runs(ph_hub *h, ph_child *c) {
     ph_tally_add(&h->node->moves, ph_now(h->env));
     h->stats.child_moves++;
     ph__note_recent(c, PH_RECENT_MOVE, ph__move_of(c) ? ph__move_of(c)->peer : NULL);
+    h->children.rejections.active_at = ph_now(h->env);
+    c->has_moved_in = true;
   }
+  if (ph_index_count(&h->children.rejections.records)) ph__rejection_runs(c);
   c->ran = true;
   c->blank = false;
   if (c->extra) {
@@ -348,11 +351,19 @@ static bool waits_for_move(ph_child *c, ph_bytes *reason) {
   return true;
 }
 
+/* A child does not come back once it is passed over. So a single failure, which may be chance, is
+ * not enough where there is reason to expect that the child can run here. */
+static uint8_t count_tries(const ph_child *c) {
+  if (c->extra->needs_other_code) return 1;
+  if (c->ran) return TRIES;
+  return c->extra->restore_failed || c->row->testimony == PH_HAS_WORKED_HERE ? 2 : 1;
+}
+
 /* Another node may be able to start it. */
 static bool pass_over(ph_hub *h, ph_child *c) {
   ph_extra *t = ph__child_extra(c);
   ph_member *const *home;
-  if (!t || ++t->failures < (c->ran && !t->needs_other_code ? TRIES : 1)) return false;
+  if (!t || ++t->failures < count_tries(c)) return false;
   t->failures = 0;
   t->needs_other_code = false;
   if (ph__own_pass(c)) return false; /* tried again here */
@@ -410,6 +421,7 @@ static bool is_start_retried(ph_child *c) {
 }
 
 static void failed(ph_hub *h, ph_child *c, ph_bytes *reason) {
+  if (ph__is_secret(c) || is_start_retried(c)) ph__record_fault(c, PH_FAULT_START, reason);
   if (ph__is_secret(c) && waits_for_move(c, reason)) return;
   keep_reason(c, reason);
   if (is_start_retried(c)) {
@@ -585,6 +597,8 @@ static void restart(ph_hub *h, ph_child *c, ph_bytes *reason, bool rolls_back) {
   } else {
     log_repeated_end(h, c, reason);
     keep_reason(c, reason);
+    /* A drained node may be the only one where it works. Without memory, it stays here. */
+    if (h->placement.reserve.size && c->extra && ph__crashes_at_once(c)) (void)!ph__own_pass(c);
     ph__child_waits(c);
   }
 }
@@ -609,10 +623,10 @@ static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
     ph__child_then(c, PH_THEN_OPEN);
     if (c->extra) c->extra->slept = ph_id_serial(p->pid);
     c->blank = false;
-    if (c->extra && c->extra->needs_other_code)
+    if (c->extra && (c->extra->needs_other_code || c->extra->restore_failed))
       ph__child_failed(h, c);
     else
-      c->extra && c->extra->restore_failed ? ph__child_waits(c) : ph__child_again(c);
+      ph__child_again(c);
   } else {
     if (!ph__intent_find(c->row, ph__child_num(c))) ph__mail_stopped(h, c, p);
     gone(c);
@@ -685,6 +699,7 @@ static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
   announce_exit(h, c);
   if (h->life.stage != PH_ENDS) ph__mail_ends(h, c, p, NULL);
   if (c->state != PH_CH_RUNNING) return; /* it starts again where it was about to go */
+  if (!rolls_back) ph__record_crash(c, p, reason);
   restart(h, c, reason, rolls_back);
 }
 
@@ -865,12 +880,14 @@ void ph__children_begin(ph_hub *h) {
   ph_list_init(&h->children.pins);
   ph_list_init(&h->children.pinnings);
   ph_index_init(&h->children.tokens, h->env);
+  ph__rejections_begin(h);
   ph_index_init(&h->children.unattended, h->env);
   ph_timers_init(&h->children.alarms, h->env);
 }
 
 void ph__children_end(ph_hub *h) {
   ph_index_deinit(&h->children.tokens);
+  ph__rejections_end(h);
   ph_timers_deinit(&h->children.alarms);
 }
 

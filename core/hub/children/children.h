@@ -8,10 +8,11 @@
  * puts a move off. pin.c: it moves to a node of the user's choice. mail_barrier.c: how it leaves
  * this node, once its unread messages are back with their senders. last.c: how all of them end with
  * the last node. handover.h: how its state goes with it. roles.h: which of several instances is the
- * active one. */
+ * active one. rejections.h: the faults of children on this node, for operators. */
 #ifndef PH_HUB_CHILD_H
 #define PH_HUB_CHILD_H
 
+#include "hub/children/rejections.h"
 #include "hub/inspect.h"
 #include "hub/members/members.h"
 
@@ -134,13 +135,14 @@ typedef struct ph_child { /* its row has a fact of hub->self */
   bool reads : 1;    /* it has yet to come to a mark in its mailbox (last.c) */
   bool stuck : 1;    /* it has taken too long for that: nobody waits for it again */
 
-  bool ran : 1;       /* it has run here, and nowhere else since */
-  bool fresh : 1;     /* it has come here since the hub last looked at all children */
-  bool served : 1;    /* its last process had read messages that need their child */
-  bool blank : 1;     /* its process lacks the child's state: that is yet to come, or is newer */
-  bool urged : 1;     /* it moves though its process asks to stay (stay.c) */
-  bool announced : 1; /* hooks have heard that it is about to start here */
-  bool wanted : 1;    /* it is to have a process, although its register may have a sleep mark */
+  bool ran : 1;          /* it has run here, and nowhere else since */
+  bool has_moved_in : 1; /* it has come from another node, and is not known to work here */
+  bool fresh : 1;        /* it has come here since the hub last looked at all children */
+  bool served : 1;       /* its last process had read messages that need their child */
+  bool blank : 1;        /* its process lacks the child's state: that is yet to come, or is newer */
+  bool urged : 1;        /* it moves though its process asks to stay (stay.c) */
+  bool announced : 1;    /* hooks have heard that it is about to start here */
+  bool wanted : 1;       /* it is to have a process, although its register may have a sleep mark */
 } ph_child;
 
 static inline void ph__child_wanted(ph_child *c) {
@@ -190,6 +192,7 @@ typedef struct ph_children {
   /* pin.c */
   ph_list pins, pinnings; /* ph_pin.list; what other nodes have asked this one for */
   ph_recent recent;
+  ph_rejections rejections;
 } ph_children;
 
 /* ---- recent.c */

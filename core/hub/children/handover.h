@@ -46,6 +46,12 @@ typedef struct ph_move_how { /* options of the migration strategy; times in ms *
   uint64_t retention, data_wait, start_wait;
 } ph_move_how;
 
+typedef enum ph_state_version { /* compared with that of the code which is to take it over */
+                                PH_VERSION_SAME,
+                                PH_VERSION_OLDER,
+                                PH_VERSION_NEWER
+} ph_state_version;
+
 typedef struct ph_move {
   ph_list all; /* hub->moves.all */
   ph_list due; /* hub->moves.due: something has happened to it */
@@ -69,6 +75,7 @@ typedef struct ph_move {
   ph_bytes *reason;  /* why it fails */
   uint64_t said;     /* the flush that tells the new place its last word */
   ph_fence fence;    /* before TAKEN is sent; AWAITS_PREPARED: has the peer received the state? */
+  ph_state_version version; /* of the state, since it was last given to a process */
   uint8_t tries;
   uint8_t refusals;     /* by new places, since this node began to leave */
   bool is_reported;     /* the state counts as lost */

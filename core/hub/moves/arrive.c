@@ -26,7 +26,7 @@ static void keep(ph_hub *h, ph_move *m) {
     ph__move_end(h, m);
 }
 
-/* A durable child never begins without its state: it backs off and tries again. */
+/* A durable child never begins without its state: it tries again, here or on another node. */
 static void saved_state_fails(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
   ph_bytes *reason = ph_bytes_ref(m->reason);
@@ -34,7 +34,7 @@ static void saved_state_fails(ph_hub *h, ph_move *m) {
   ph__restore_failed(h, c, reason);
   ph_bytes_unref(h->env, reason);
   if (!c->proc) {
-    ph__child_waits(c);
+    ph__child_failed(h, c);
     return;
   }
   ph__child_restart(h, c, PH_MANNER_OUTDATED);
@@ -170,6 +170,7 @@ static void adopt(ph_hub *h, ph_move *m) {
 static void alter(ph_move *m) {
   const ph_child *c = m->child;
   ph__move_awaits(m, PH_AWAITS_ALTER);
+  m->version = PH_VERSION_SAME;
   /* Other processes than gen_servers read by themselves what was saved. */
   bool reads = c->spec->durable && c->proc->handover != PH_HANDS_CALLS;
   if (reads || PH_BROKEN(STATE)) {
@@ -197,6 +198,7 @@ static bool must_give_way(ph_hub *h, const ph_move *m) {
 
 /* A child that begins again here does so without its state if it must. */
 static void altered(ph_hub *h, ph_move *m) {
+  ph__rejection_installed(m->child);
   if (m->err && m->kind == PH_MV_ARRIVAL) {
     if (ph__move_is_early(m)) ph__move_reason(m, NULL); /* the old place tries again */
     refuse(h, m);
@@ -229,6 +231,7 @@ void ph__arrival_look(ph_hub *h, ph_move *m) {
   if (c->state != PH_CH_PARKED) return; /* its start is under way */
   if (ph__is_adopting(m)) return;
   if (!c->proc) {
+    ph__rejection_exited(c);
     refuse(h, m);
     return;
   }

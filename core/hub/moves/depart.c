@@ -294,6 +294,7 @@ static void captured(ph_hub *h, ph_move *m) {
     fails(h, m, GONE, NULL);
     return;
   }
+  ph__rejection_captured(c);
   if (m->err && can_capture_again(h, m)) {
     fails(h, m, GONE, m->err == PH_EAGAIN ? NULL : "its state cannot be handed over");
     return;

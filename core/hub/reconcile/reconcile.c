@@ -215,6 +215,7 @@ static void look(ph_hub *h, ph_row *r) {
   if (r->live && r->live->next && h->view.agreed && ph__arbiter_of(h, r->hash) == &h->self)
     resolve(h, r);
   if (r->passes) check_pass(h, r);
+  if (ph_index_count(&h->children.rejections.records)) ph__rejection_look(h, r);
   if (r->reg) ph__durable_look(h, r);
   ph_child *c = r->child;
   if (c && c->report) {

@@ -396,7 +396,15 @@ static void count(const ph_row *r) {
   at->owner->held++;
 }
 
+/* An instance that the hub ends is STOPPING first, unless a flush has skipped that. */
+static bool shows_crash(const ph_fact *f, uint8_t state, uint64_t serial) {
+  if (f->state != PH_FACT_RUNNING) return false;
+  if (state == PH_FACT_RUNNING) return serial != f->serial;
+  return state == PH_FACT_STARTING || (state == PH_FACT_BACKOFF && serial != PH_ASLEEP);
+}
+
 void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
+  if (shows_crash(f, state, serial)) f->has_crashed = true;
   if (f->owner->hub->events.wanted) ph__event_pid(f, state == PH_FACT_RUNNING ? serial : 0);
   f->state = state;
   f->serial = serial;

@@ -163,10 +163,11 @@ typedef struct ph_fact {
   uint64_t serial : PH_SERIAL_BITS; /* of the pid, 0: none; STOPPING: PH_GIVES_BACK or 0;
                                      PASSED: how many times */
   uint64_t state : 8;               /* ph_fact_state */
-  uint64_t ran : 1;      /* PASSED, this node's own: it has run here, and nowhere else since */
-  uint64_t held : 1;     /* it is among owner->held */
-  uint64_t role : 2;     /* ph_fact_role */
-  uint64_t moves_in : 1; /* this node's own, from ARRIVING until it ends or is the only fact */
+  uint64_t ran : 1;         /* PASSED, this node's own: it has run here, and nowhere else since */
+  uint64_t held : 1;        /* it is among owner->held */
+  uint64_t role : 2;        /* ph_fact_role */
+  uint64_t has_crashed : 1; /* an instance has ended on that node without being stopped */
+  uint64_t moves_in : 1;    /* this node's own, from ARRIVING until it ends or is the only fact */
 } ph_fact;
 
 static inline bool ph__is_asleep(const ph_fact *f) {
@@ -219,6 +220,13 @@ _Static_assert(offsetof(ph_spot, id) + 13 == PH_SPOT_LEAST, "an id of 12 bytes f
 /* Whether a live child has a saved state, as of the last look at its row. */
 typedef enum ph_saving { PH_SAVES_NOTHING, PH_SAVES_ITSELF, PH_IS_DURABLE, PH_SAVINGS } ph_saving;
 
+/* What the holder of a child has told this node as it joined: see children/testimony.c. */
+typedef enum ph_testimony {
+  PH_NO_TESTIMONY,
+  PH_HAS_WORKED_HERE, /* on an earlier node of this name */
+  PH_FAILS_ELSEWHERE
+} ph_testimony;
+
 struct ph_row {
   /* What lists need comes first, in one cache line. */
   uint64_t hash; /* ph_ring_hash(id) */
@@ -229,15 +237,17 @@ struct ph_row {
   uint16_t id_len;
   bool dirty, is_urgent; /* see ph_registry.dirty */
   bool first_intent_used, first_fact_used;
-  uint8_t permits;     /* how many of hub->permits.all are about it */
-  uint8_t saving;      /* ph_saving */
-  ph_list undecided;   /* in hub->registry.undecided */
-  ph_row *next_dirty;  /* while it is dirty: something is to be looked at */
-  ph_row **dirty_link; /* what points to it in that queue */
-  ph_child *child;     /* local */
-  ph_bytes *format_1;  /* stored states that have yet to be imported: durable/store/format_1.h */
-  struct ph_reg *reg;  /* NULL: this node knows of no register of it */
-  struct ph_req *reqs; /* local requests that wait for this row */
+  uint8_t permits;       /* how many of hub->permits.all are about it */
+  uint8_t saving;        /* ph_saving */
+  uint8_t worked_on : 6; /* see PH_DEPARTED_NAMES; 0: no name */
+  uint8_t testimony : 2; /* ph_testimony */
+  ph_list undecided;     /* in hub->registry.undecided */
+  ph_row *next_dirty;    /* while it is dirty: something is to be looked at */
+  ph_row **dirty_link;   /* what points to it in that queue */
+  ph_child *child;       /* local */
+  ph_bytes *format_1;    /* stored states that have yet to be imported: durable/store/format_1.h */
+  struct ph_reg *reg;    /* NULL: this node knows of no register of it */
+  struct ph_req *reqs;   /* local requests that wait for this row */
   ph_ended *ended;
   ph_stopped *stopped; /* NULL: it is no static child, or was not stopped */
   ph_fact *passes;     /* PASSED, of the nodes that could not start it, or have it by choice */

@@ -69,10 +69,14 @@ int ph__r_spec(ph_rows *in, ph_spec **out) {
 }
 
 /* ---- FACTS: id, state, number, serial; more: is it active, or about to be; does it act; since
- * when has a running one its state, or has the node the child by choice (PASSED). State 0: the fact
- * is gone. */
+ * when has a running one its state, or has the node the child by choice (PASSED); ph_testimony, in
+ * a snapshot. State 0: the fact is gone. */
 
 void ph__w_fact(ph_batch *b, const ph_fact *f) {
+  ph__w_fact_with(b, f, PH_NO_TESTIMONY);
+}
+
+void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony) {
   b->rows++;
   w_id(b, f->row->id, f->row->id_len);
   ph_w_uint(&b->body, f->state);
@@ -80,11 +84,19 @@ void ph__w_fact(ph_batch *b, const ph_fact *f) {
   ph_w_uint(&b->body, f->serial);
   bool has_since = f->state == PH_FACT_RUNNING || f->state == PH_FACT_PASSED;
   uint64_t since = has_since ? f->since : 0;
-  if (!f->role && !since) return;
-  ph_buf *more = ph__batch_more(b, since ? 3 : 2);
+  if (!f->role && !since && !testimony) return;
+  ph_buf *more = ph__batch_more(b, testimony ? 4 : since ? 3 : 2);
   ph_w_bool(more, f->role != PH_STANDS_BY);
   ph_w_bool(more, f->role == PH_ACTS);
-  if (since) ph_w_uint(more, since);
+  if (since || testimony) ph_w_uint(more, since);
+  if (testimony) ph_w_uint(more, testimony);
+}
+
+ph_testimony ph__r_testimony(ph_rows *in) {
+  ph_reader field = in->more;
+  uint64_t said;
+  bool is_known = in->more_fields > 0 && !ph_r_uint(&field, &said) && said <= PH_FAILS_ELSEWHERE;
+  return is_known ? (ph_testimony)said : PH_NO_TESTIMONY;
 }
 
 int ph__r_fact(ph_rows *in, const char **id, size_t *n, ph_fact *out) {

@@ -28,7 +28,9 @@ static bool snap_slice(ph_hub *h, ph_member *m) {
     whole = x != NULL;
     if (!x) break;
     bytes += 24u + m->sync.snap.at->row->id_len;
-    if (m->sync.snap.at->state != PH_FACT_ARRIVING) ph__w_fact(x, m->sync.snap.at);
+    const ph_fact *f = m->sync.snap.at;
+    if (f->state != PH_FACT_ARRIVING)
+      ph__w_fact_with(x, f, passed ? PH_NO_TESTIMONY : ph__testimony_for(h, f->row, m));
     ph__cursor_next(h, &m->sync.snap);
   }
   if (!send_slice(h, m, passes, whole)) whole = false;

@@ -85,6 +85,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   ph__company_gone(h, m, handed_on);
   ph__await_ranges(m);
   ph__exchange_end(h, m);
+  ph__note_departure(h, m);
   ph__facts_drop_all(h, m);
   ph__able_forget(h, m);
   ph__permits_gone(h, m);

@@ -254,6 +254,7 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
     ph__newcomers_cancel(h);
   }
   bool was_drained = ph__is_drained_by_user(m);
+  if ((leaving && !m->leaving) || drains != m->drains) ph__note_departure(h, m);
   if (leaving != m->leaving || drains != m->drains || partitions != m->partitions) {
     m->leaving = leaving;
     m->drains = drains;

@@ -5,15 +5,13 @@ local links = require "phub.command.base.link"
 local out = require "phub.command.base.print"
 
 local OTHERS_MS, POLL_MS = 3000, 250
+local TRIAL_MS = 12000 -- longer than a trial lasts (core/hub/trial.c)
 
----@param problem phub.problem
----@return boolean
-local function allows_stop(problem)
-  for _, kind in ipairs(require "phub.inspect.problem_kinds") do
-    if kind.name == problem.kind then return kind.allows_stop == true end
-  end
-  return problem.allows_stop == true -- of a later release
-end
+---@class phub.ready.verdict
+---@field code integer
+---@field obstacles string[]
+---@field warnings? string[]  about children that fail on the asked node
+---@field on_trial? boolean  the node's first children are still arriving, so the obstacles may change
 
 -- After a repair, an absent node is no problem of `phub status`. But its cluster may have no second node to spare.
 ---@param hub phub.inspect.hub
@@ -24,52 +22,83 @@ local function needs_all_present(hub)
   return #hub.nodes < voters and #hub.nodes == majority
 end
 
----@param status table
----@return string[]
-local function obstacles_in(status)
-  local obstacles = {}
+---@param problem phub.problem
+---@return string
+local function describe(problem)
+  local hub = problem.hub and ("hub %s: "):format(problem.hub) or ""
+  local nodes = problem.nodes and (" [%s]"):format(table.concat(problem.nodes, ", ")) or ""
+  return ("%s%s%s. %s"):format(hub, problem.text, nodes, problem.advice)
+end
+
+---@param status phub.inspect.status
+---@param ignored table<string, true>  kinds of problems
+---@return phub.ready.verdict
+local function judge(status, ignored)
+  local obstacles, warnings = {}, {}
+  local awaits_trial = not ignored.rejected_children
   for _, problem in ipairs(status.problems) do
-    if not allows_stop(problem) then
-      local hub = problem.hub and ("hub %s: "):format(problem.hub) or ""
-      local nodes = problem.nodes and (" [%s]"):format(table.concat(problem.nodes, ", ")) or ""
-      table.insert(obstacles, ("%s%s%s. %s"):format(hub, problem.text, nodes, problem.advice))
+    if not ignored[problem.kind] and not problem.allows_stop then
+      table.insert(obstacles, describe(problem))
+      if problem.kind ~= "rejected_children" then awaits_trial = false end
+    elseif not ignored[problem.kind] and problem.kind == "failing_moves" and problem.nodes[1] == status.node then
+      table.insert(warnings, describe(problem))
     end
   end
+  local on_trial = false
   for _, hub in ipairs(status.hubs) do
-    if needs_all_present(hub) then
+    if hub.on_trial then on_trial = true end
+    if needs_all_present(hub) and not ignored.missing_voters then
+      awaits_trial = false
       table.insert(obstacles, ("hub %s: has %d of its %d nodes, and would lose its quorum. Start each absent node, " ..
         "or run `phub forget NODE` if it is gone for good."):format(hub.id, #hub.nodes, hub.voters))
     end
   end
-  return obstacles
+  return { code = obstacles[1] and command.NO or command.DONE, obstacles = obstacles,
+    warnings = warnings[1] and warnings, on_trial = on_trial and awaits_trial }
 end
 
 ---@param at? string
----@return integer code
----@return string[] obstacles
-local function poll(at)
+---@param ignored table<string, true>
+---@return phub.ready.verdict
+local function poll(at, ignored)
   local link, problem = links.open(at, { only_reads = true })
-  if not link then return command.UNREACHABLE, { problem } end
+  if not link then return { code = command.UNREACHABLE, obstacles = { problem } } end
   local status, err = links.read_status(link, OTHERS_MS)
-  if err and err.code == "old_members" then return command.NO, { tostring(err) } end
-  if not status then return command.UNREACHABLE, { tostring(err) } end
-  local obstacles = obstacles_in(status)
-  return obstacles[1] and command.NO or command.DONE, obstacles
+  if status then return judge(status, ignored) end
+  local is_refused = err and err.code == "old_members"
+  return { code = is_refused and command.NO or command.UNREACHABLE, obstacles = { tostring(err) } }
 end
 
+-- A trial is awaited even beyond the deadline, since its end is near and decides the answer.
 ---@param at? string
+---@param ignored table<string, true>
 ---@param deadline number
----@return integer code
----@return string[] obstacles
-local function poll_until(at, deadline)
-  local last_shown
+---@return phub.ready.verdict
+local function poll_until(at, ignored, deadline)
+  local last_shown, trial_deadline
   while true do
-    local code, obstacles = poll(at)
-    if code == command.DONE or core.now() >= deadline then return code, obstacles end
-    if obstacles[1] ~= last_shown then out.complain("waiting: " .. obstacles[1]) end
-    last_shown = obstacles[1]
+    local verdict = poll(at, ignored)
+    trial_deadline = verdict.on_trial and (trial_deadline or core.now() + TRIAL_MS)
+    local is_provisional = trial_deadline and core.now() < trial_deadline
+    if not is_provisional and (verdict.code == command.DONE or core.now() >= deadline) then return verdict end
+    local first = verdict.obstacles[1]
+    if first ~= last_shown and first and core.now() < deadline then out.complain("waiting: " .. first) end
+    last_shown = first
     core.sleep(POLL_MS)
   end
+end
+
+---@param names string[]
+---@return table<string, true>?
+---@return string? unknown  the first name that is no kind of problem
+local function to_kinds(names)
+  local known, chosen = { silent_node = true }, {}
+  for _, kind in ipairs(require "phub.inspect.problem_kinds") do known[kind.name] = true end
+  for _, name in ipairs(names) do
+    if not known[name] then return nil, name end
+    chosen[name] = true
+  end
+  return chosen
 end
 
 ---@param given table
@@ -77,26 +106,34 @@ end
 local function run(given)
   local seconds = tonumber(given.wait or "0")
   if not seconds or seconds < 0 then return command.misused "--wait: a number of seconds expected" end
-  local code, obstacles = command.NO, { "interrupted" }
-  require "phub".run(function() code, obstacles = poll_until(given.at, core.now() + seconds * 1000.0) end)
-  if given.json then
-    out.json { ready = code == command.DONE, obstacles = obstacles }
-  else
-    out.line(code == command.DONE and "ready" or "not ready")
-    for _, obstacle in ipairs(obstacles) do out.line("  " .. out.plain(obstacle)) end
+  local ignored, unknown = to_kinds(given.ignore or {})
+  if not ignored then
+    return command.misused(("--ignore: %s is no kind of problem; `phub status --json` shows the kinds"):format(unknown))
   end
-  return code
+  ---@type phub.ready.verdict
+  local verdict = { code = command.NO, obstacles = { "interrupted" } }
+  require "phub".run(function() verdict = poll_until(given.at, ignored, core.now() + seconds * 1000.0) end)
+  if given.json then
+    out.json { ready = verdict.code == command.DONE, obstacles = verdict.obstacles, warnings = verdict.warnings }
+  else
+    out.line(verdict.code == command.DONE and "ready" or "not ready")
+    for _, obstacle in ipairs(verdict.obstacles) do out.line("  " .. out.plain(obstacle)) end
+    for _, warning in ipairs(verdict.warnings or {}) do out.line("  warning: " .. out.plain(warning)) end
+  end
+  return verdict.code
 end
 
 return {
   summary = "succeeds when the next node may safely be stopped",
   notes = [[
-Ask the node that you have just started. Unlike phub status, this command ignores faults of the program, such as
+Ask the node that you have just started. The command waits a few seconds for that node's first children, and fails if
+the node rejects children that the others can run. Unlike phub status, it ignores other faults of the program, such as
 suspended actors, so that their fix can be deployed.]],
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
     wait = { value = "SECONDS", help = "keep trying for this long, also while the node cannot be reached" },
+    ignore = { value = "KIND", several = true, help = "disregard the problems of this kind; may be repeated" },
     json = { help = "print JSON" },
   },
   run = run,

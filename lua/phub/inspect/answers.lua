@@ -6,6 +6,7 @@ local census = require "phub.inspect.census"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
 local problems = require "phub.inspect.problems"
+local rejections = require "phub.inspect.rejections"
 local states = require "phub.hub.states"
 local tasks = require "phub.inspect.tasks"
 local watch = require "phub.inspect.watch"
@@ -24,6 +25,7 @@ local inspect = {}
 ---@field drained? string[]  those of `nodes` that are drained, if there are any
 ---@field missing? string[]  likewise, nodes that are down, and for whose storage children wait
 ---@field partitioned boolean  it has no quorum
+---@field on_trial? true  this node has just joined, and its first children have yet to show that they run
 ---@field lost_database? true  other nodes reach its database, and this one does not
 ---@field storage_error? string  why its storage on this node cannot be written: "storage_full", "storage_failed", ...
 
@@ -70,6 +72,7 @@ local function hub_status(hub)
     children = children, asleep = asleep, partitioned = core.is_partitioned(hub) or false,
     lost_database = select(2, core.hub_database(hub)) or nil, voters = voters ~= 0 and voters or nil,
     storage_error = core.storage_error(hub), drained = drained[1] and drained, missing = missing[1] and missing,
+    on_trial = core.hub_is_on_trial(hub) or nil,
   }
 end
 
@@ -228,6 +231,7 @@ local questions = {
   why = function(_, id, hub_id) return inspect.why(id, hub_id) end,
   traces = function(_, id, hub_id) return inspect.traces(id, hub_id) end,
   why_here = function(_, hub_id, id) return why.here(hub_id, id) end,
+  rejection_here = function(_, hub_id, id) return rejections.here(hub_id, id) end,
   transfers_here = function(_, hub_id, id)
     return { transfers = core.hub_transfers(hub_id), caches = core.hub_cache_holders(hub_id, id) }
   end,

@@ -11,6 +11,7 @@ local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
 local link_problems = require "phub.inspect.link_problems"
 local readiness = require "phub.hub.readiness"
+local rejections = require "phub.inspect.rejections"
 local resources = require "phub.inspect.resources"
 local sorted_keys = require "phub.internal.sorted_keys"
 local timestamp = require "phub.internal.timestamp"
@@ -44,6 +45,7 @@ local zone_problems = require "phub.inspect.zone_problems"
 ---@field advice string
 ---@field is_shared? true  each node finds it for the whole hub
 ---@field allows_stop? true  `phub ready` ignores it: stopping a node cannot make it worse, and its fix may need a deploy
+---@field only_asked_node? true  `phub ready` ignores it on other nodes than the one that it asks
 ---@field find fun(facts: phub.problem.facts, report: fun(finding: phub.problem.finding))
 
 local NAMED_CHILDREN, NAMED_CAUSES = 10, 20
@@ -315,6 +317,7 @@ return {
       if n > 0 then report { text = counted(n, "state has", "states have") .. " only one copy", count = n } end
     end,
   },
+  rejections.rejected_children,
   link_problems.unsteady,
   link_problems.broken_link,
   link_problems.relayed_link,
@@ -364,6 +367,7 @@ return {
         child = example }
     end,
   },
+  rejections.failing_moves,
   {
     name = "kept_children", severity = "warning", allows_stop = true,
     advice = "Do not switch this node off yet. `phub why ID` shows why the other nodes cannot run a child.",

@@ -20,7 +20,7 @@ local problems = {}
 ---@field severity "critical"|"warning"
 ---@field advice string
 ---@field count integer
----@field allows_stop? true  as of its kind, which an older command may not know; since 0.6.0
+---@field allows_stop? true  `phub ready` ignores it
 ---@field hub? string  nil: it concerns a node as a whole
 ---@field nodes? string[]  that have the problem; nil: it concerns the whole hub, or the text names the node
 
@@ -93,7 +93,7 @@ function problems.here(waiting)
         list[#list + 1] = {
           kind = kind.name, severity = kind.severity, hub = facts.hub.hub_id, text = found.text,
           advice = found.advice or kind.advice, count = found.count or 1, child = found.child, waiting = found.waiting,
-          cause = found.cause, example = found.example, allows_stop = kind.allows_stop,
+          cause = found.cause, example = found.example, allows_stop = kind.allows_stop or kind.only_asked_node,
           nodes = not kind.is_shared and { core.node_self() } or nil,
         }
       end)
@@ -213,6 +213,9 @@ function problems.all(hubs, timeout)
   local waiting = {}
   for _, hub in ipairs(hubs) do waiting[hub.id] = hub.waiting end
   local own = problems.report(waiting)
+  for _, problem in ipairs(own.problems) do
+    if kinds[RANKS[problem.kind]].only_asked_node then problem.allows_stop = nil end
+  end
   local reports, errors = ask.some(core.node_list(), { "problems_here" }, timeout)
   local outdated = outdated_nodes()
   for name, report in pairs(reports) do

@@ -5,6 +5,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local mailboxes = require "phub.inspect.processes.mailboxes"
+local rejections = require "phub.inspect.rejections"
 local stuck = require "phub.inspect.stuck"
 local rows = require "phub.hub.rows"
 local tasks = require "phub.inspect.tasks"
@@ -45,6 +46,7 @@ local NO_DATABASE = "the database does not answer"
 ---@field database? string  why the child's rows cannot be written or read, usually the server's message
 ---@field tasks? phub.inspect.task_list  of an actor
 ---@field transfer? phub.inspect.transfer  a large copy for which its calls wait
+---@field rejections? string[]  how it has failed on nodes, while others can run it
 ---@field caches? string[]  the nodes with filled caches
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
@@ -172,6 +174,7 @@ function why.of(hubs, id)
   for _, hub in ipairs(hubs) do found[#found + 1] = known(hub, id) or in_database(hub, id) end
   for _, answer in ipairs(found) do
     answer.tasks = tasks.list(answer.hub, id)
+    answer.rejections = rejections.of_child(answer.hub, id, ASK_MS)
     answer.transfer, answer.caches = transfers.find(answer.hub, id, ASK_MS)
   end
   if found[1] then return with_row_problems(found) end
@@ -296,6 +299,7 @@ local function child_text(answer)
     parts[#parts + 1] = with_reason(NOWHERE[answer.waiting] or "waits: " .. answer.waiting, answer.reason)
   end
   parts[#parts + 1] = blocked
+  for _, text in ipairs(answer.rejections or {}) do parts[#parts + 1] = text end
   parts[#parts + 1] = answer.transfer and transfers.text(answer.transfer)
   parts[#parts + 1] = answer.caches and "has a filled cache on " .. table.concat(answer.caches, " and ")
   if answer.founding then parts[#parts + 1] = FOUNDING:format(answer.founding.needed) end

@@ -14,6 +14,7 @@ void lph_status_ready(lph_status *s); /* there may be requests */
 void lph_status_free(lph_status *s);
 
 /* inspect.c, notify.c, processes.c */
+extern const luaL_Reg lph_rejection_functions[];
 extern const luaL_Reg lph_inspect_functions[], lph_notify_functions[], lph_processes_functions[];
 
 /* log.c */

@@ -1,5 +1,6 @@
 #include "process/migrate.h"
 
+#include "hub/rejections.h"
 #include "values/versioned.h"
 
 /* the stack of the callback */
@@ -100,6 +101,7 @@ static bool is_dropped(lua_State *L, const lph_task *t) {
 
 bool lph_push_migration(lua_State *L, lph_task *t) {
   if (!lph_needs_migration(t->proc, t->request) || is_dropped(L, t)) return false;
+  ph_hub_meets_version(t->proc->p, lph_is_state_newer(t->proc, t->request));
   lua_pushlightuserdata(L, t);
   lua_pushcclosure(L, migrate, 1);
   return true;

@@ -1,0 +1,51 @@
+/* What the holder of a child can tell a node that joins: that the child fails on the holder too, or
+ * that it has worked on an earlier node of that name.
+ *
+ * A row remembers only the name of the last node that the child has had to leave. That is enough
+ * for a rolling restart, and takes no memory. */
+#include "hub/internal.h"
+
+static uint64_t name_hash(const ph_member *m) {
+  return ph_ring_hash(m->node->name, m->node->name_len);
+}
+
+static uint8_t find_name(const ph_rejections *all, const ph_member *m) { /* 0: it has no number */
+  uint64_t hash = name_hash(m);
+  for (uint8_t i = 0; i < all->departed_count; i++)
+    if (all->departed[i] == hash) return (uint8_t)(i + 1);
+  return 0;
+}
+
+static void forget_names(ph_hub *h) {
+  h->children.rejections.departed_count = 0;
+  for (size_t i = 0; i < PH_BUCKETS; i++)
+    PH_EACH(ph_row, r, &h->registry.buckets[i], bucket) r->worked_on = 0;
+}
+
+static uint8_t number_name(ph_hub *h, const ph_member *m) {
+  ph_rejections *all = &h->children.rejections;
+  uint8_t number = find_name(all, m);
+  if (number) return number;
+  if (all->departed_count == PH_DEPARTED_NAMES) forget_names(h);
+  all->departed[all->departed_count] = name_hash(m);
+  return ++all->departed_count;
+}
+
+/* A sleeper may have come there asleep. A child that keeps crashing runs now and then. */
+static bool has_worked(const ph_fact *f) {
+  return ph__has_run(f) && f->last != 0 && !f->has_crashed;
+}
+
+void ph__note_departure(ph_hub *h, const ph_member *m) {
+  if (ph_list_empty(&m->facts)) return;
+  uint8_t number = number_name(h, m);
+  PH_EACH(const ph_fact, f, &m->facts, in_owner)
+    if (has_worked(f)) f->row->worked_on = number & PH_DEPARTED_NAMES;
+}
+
+ph_testimony ph__testimony_for(ph_hub *h, const ph_row *r, const ph_member *m) {
+  if (ph__has_rejection(h, r)) return PH_FAILS_ELSEWHERE;
+  if (!r->worked_on) return PH_NO_TESTIMONY;
+  bool is_that_name = h->children.rejections.departed[r->worked_on - 1] == name_hash(m);
+  return is_that_name ? PH_HAS_WORKED_HERE : PH_NO_TESTIMONY;
+}
