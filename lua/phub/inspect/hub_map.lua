@@ -16,7 +16,7 @@ local MAX_EVENTS = 50
 ---@field id string
 ---@field is_cut? true  the id is longer
 ---@field node string
----@field from? string  unknown if the child's node was lost
+---@field from? string  the node that has handed the child over, if one has
 ---@field time integer  ms since 1970
 ---@field age_ms integer
 

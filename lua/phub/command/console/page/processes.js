@@ -12,7 +12,7 @@ const gapNotices = gaps => gaps.map(gap => notice(gap, 'warn'));
 // ---- the list
 
 const subject = row => [row.id ? childLink(row.id, row.hub) : pidLink(row.pid, row.name ?? row.kind),
-  h('div.muted', {}, code(row.pid), (row.id ?? row.name) && ` ${row.kind}`)];
+  (row.id ?? row.name) && muted(` ${row.kind}`), h('div.muted', {}, code(row.pid))];
 const doing = row => [badge(row.activity), h('div.muted', {}, code(row.at ?? row.module ?? ''))];
 
 export function processes({ by = 'mailbox', text = '', node = '' }, signal) {
