@@ -79,10 +79,7 @@ function distributor.children_redist_init(hub, node, children_data, options)
   check_optional_table(4, "children_redist_init", options)
   local migration = departures.current(hub)
   local result
-  if alive then
-    local how = { node = node, moving = migration and migration.given or {} }
-    result, err = redistribution.start(hub, children_data, options or {}, how)
-  end
+  if alive then result, err = redistribution.start(hub, node, children_data, options or {}) end
   if not (err and migration and err.code == "not_alive") then return result, err end
   if not departures.has_all(migration, children_data) or (options and options.awaitable) then return nil, err end
   return "redistribution_initiated" -- from a node that leaves, too

@@ -3,6 +3,7 @@ local distributor = require "phub.distributor"
 local phub = require "phub"
 local testing = require "phub.testing"
 
+local FIRST_SEED = require "spec.support.seed"
 local DATABASE = "postgresql://simulated/db"
 
 -- A node's `package.loaded.seat` is its module of children, and has what the node has seen.
@@ -40,7 +41,27 @@ local function setup(options)
     if specs[1].shutdown == 13 then return nil, { code = "unlucky", message = "not 13" } end
     return true
   end
+  local function nothing() end
+  local slow_sync = { name = "slow", init = nothing, init_sync = nothing }
+  function slow_sync.propagate(_, hub, changes)
+    for _, node in ipairs(hub:nodes() or {}) do hub:sync_send(node, changes) end
+  end
+  function slow_sync.handle_synchronization(_, hub, changes)
+    phub.process.sleep(seat.sync_ms or 50)
+    hub:sync_apply(changes)
+  end
+  local by_worker = { name = "worker", init = nothing }
+  function by_worker.handle_migration(_, hub, children, node)
+    local done = phub.future.new()
+    phub.process.spawn(function()
+      for _, child in ipairs(children) do phub.distributor.children_terminate(hub, { child.spec.id }) end
+      done:resolve(phub.distributor.children_redist_init(hub, node, children))
+    end)
+    done:await()
+  end
   assert(phub.start_link {
+    synchronization_strategy = options.has_slow_sync and slow_sync or nil,
+    migration_strategy = options.has_worker and by_worker or nil,
     hub_id = "h",
     storage = options.storage,
     distribution_strategy = options.admits and strict or nil,
@@ -56,7 +77,9 @@ local function setup(options)
 end
 
 local function new_cluster(nodes, options)
-  local cluster = testing.cluster { nodes = nodes, delays = { network = 5 }, setup = function() setup(options) end }
+  local cluster = testing.cluster {
+    nodes = nodes, seed = options.seed, delays = { network = 5 }, setup = function() setup(options) end,
+  }
   cluster:settle()
   return cluster
 end
@@ -267,21 +290,48 @@ describe("children_terminate", function()
     end)
   end
 
+  local function is_listed(pid, factor)
+    local spec, instances = phub.child_lookup("h", "a")
+    for _, listed in pairs(instances or {}) do
+      if tostring(listed) == pid then return true end
+    end
+    return factor == 1 and spec ~= nil
+  end
+
   for factor = 1, 2 do
     it(("returns when no registry lists the instance, of %d"):format(factor), function()
-      local cluster <close> = new_cluster(4, { factor = factor })
-      cluster[1]:run(start)
-      cluster:slow(1, 200)
-      local holder = find_holder(cluster)
-      local old = holder:run(function() return tostring(phub.get_pid("h", "a")) end)
-      assert.equal("ok", holder:run(terminate))
-      for _, node in ipairs(cluster) do
-        node:run(function()
-          for _, pid in ipairs(phub.get_pids("h", "a")) do assert(tostring(pid) ~= old, "still listed") end
-        end)
+      for seed = FIRST_SEED, FIRST_SEED + 4 do
+        local cluster <close> = new_cluster(4, { factor = factor, seed = seed, has_slow_sync = true })
+        cluster[1]:run(start)
+        cluster:sleep(1000)
+        local holder = find_holder(cluster)
+        if factor == 1 then -- away from its arbiter, which writes the end
+          holder = cluster[holder.number % 4 + 1]
+          assert(holder:run(function() return phub.migrate_child("h", "a", phub.node.self()) end))
+        end
+        local pid = holder:run(function() return tostring(phub.get_pid("h", "a")) end)
+        holder:run(set, "sync_ms", 0)
+        assert.equal("ok", holder:run(terminate))
+        for _, node in ipairs(cluster) do assert.is_false(node:run(is_listed, pid, factor)) end
       end
     end)
   end
+end)
+
+describe("a migration strategy", function()
+  it("passes on specs that are not altered again, also if a worker stops and starts the children", function()
+    local cluster <close> = new_cluster(1, { marks = true, has_worker = true })
+    local function marks_of_all()
+      local counts = {}
+      for i = 1, 10 do counts[i] = #assert(phub.call("h", package.loaded.seat.spec("c" .. i), "marks")) end
+      return counts
+    end
+    local counts = cluster[1]:run(marks_of_all)
+    cluster:add()
+    cluster:sleep(10000)
+    assert.is_true(cluster[2]:run(function() return next(phub.process_list("h", "local")) ~= nil end))
+    assert.same(counts, cluster[1]:run(marks_of_all))
+  end)
 end)
 
 describe("the log", function()

@@ -67,6 +67,13 @@ int ph_hub_survey(ph_hub *h, uint64_t due, ph_survey *s) {
   return 0;
 }
 
+void ph_hub_repeat_row(ph_hub *h, const char *id, size_t len) {
+  const ph_row *r = ph__row_find(h, id, len);
+  if (!r) return;
+  ph__tell_row(h, r);
+  ph__kick(h);
+}
+
 void ph_survey_end(ph_survey *s) {
   if (!s->rows) return;
   ph_timer_stop(&s->sys->timers, &s->timer);

@@ -1,11 +1,13 @@
 -- Turns the arguments of `children_redist_init` into those of `start_children`, which does the work.
 local core = require "phub.core"
+local departures = require "phub.strategy.departures"
 
 local redistribution = {}
 
 ---@class phub.redistribution  the internal start option `redistribution`, read by lua/src/hubs/op.c
 ---@field node string  where the children are meant to go
----@field moving table<string, true>  by id: handle_migration has got these specs from the registry
+---@field moving table<string, true>  by id: the calling handle_migration has got these children
+---@field final table<string, true>  by id: these specs come from the registry
 
 ---@param entries table
 ---@return boolean
@@ -62,13 +64,15 @@ local function start_options(given, child_metadata)
 end
 
 ---@param hub phub.hub_or_id
+---@param node string
 ---@param entries table  a list of `{ spec =, metadata = }`, not validated yet
 ---@param options table  likewise
----@param how phub.redistribution
 ---@return "redistribution_initiated"|"no_children_to_redistribute"|phub.start_future|nil
 ---@return phub.error?
-function redistribution.start(hub, entries, options, how)
+function redistribution.start(hub, node, entries, options)
   if not is_list(entries) then return nil, core.error("children_not_list", "a list of children expected") end
+  local migration = departures.current(hub)
+  local how = { node = node, moving = {}, final = {} } ---@type phub.redistribution
   local specs, child_metadata = {}, {}
   for index = 1, rawlen(entries) do
     local entry = rawget(entries, index)
@@ -80,7 +84,11 @@ function redistribution.start(hub, entries, options, how)
     local spec = rawget(entry, "spec")
     local id = type(spec) == "table" and rawget(spec, "id")
     specs[index] = spec or false
-    if type(id) == "string" then child_metadata[id] = rawget(entry, "metadata") end
+    if type(id) == "string" then
+      child_metadata[id] = rawget(entry, "metadata")
+      how.moving[id] = migration and migration.given[id]
+      how.final[id] = how.moving[id] or departures.is_offered(spec) or nil
+    end
   end
   options = start_options(options, child_metadata)
   options.redistribution = setmetatable(how, core.once_envelope)

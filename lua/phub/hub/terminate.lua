@@ -73,7 +73,10 @@ local function stop(self, ids, options)
   local result
   result, err = future:await(math.huge)
   if not result then return err end
-  for _, entry in ipairs(result.stopped) do table.insert(self.ended, entry.id) end
+  for _, entry in ipairs(result.stopped) do
+    core.repeat_row(self.hub, entry.id) -- the arbiter's own news may be slower than this node's survey
+    table.insert(self.ended, entry.id)
+  end
   for _, entry in ipairs(result.errors) do self.results[entry.id] = entry.reason end
   departures.release(self.hub, ids)
 end

@@ -15,12 +15,23 @@ local REPEAT_PAUSES = backoff(10, 1000) -- between calls that move nothing, and 
 local REPEAT_MS = 100                   -- an offer that follows a call within this time counts as caused by it
 local PAIR_FIELDS = { "spec", "metadata" }
 
+---@type table<phub.hub_child_spec, true>  the tables that strategies have got
+local offered = setmetatable({}, { __mode = "k" })
+
+--- True for a spec that a strategy has got from the registry. It has been altered and admitted.
+---@param spec any
+---@return boolean
+function departures.is_offered(spec) return offered[spec] == true end
+
 -- Of those that are still here: some may have been stopped, or have gone, since the hub has named them.
 local function data_of(hub, ids)
   local data = {}
   for _, id in ipairs(ids) do
     local spec, _, metadata = core.child_lookup(hub, id, { with_metadata = true })
-    if spec and core.child_is_here(hub, id) then data[#data + 1] = { spec = spec, metadata = metadata } end
+    if spec and core.child_is_here(hub, id) then
+      offered[spec] = true
+      data[#data + 1] = { spec = spec, metadata = metadata }
+    end
   end
   return data
 end

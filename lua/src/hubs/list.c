@@ -430,6 +430,15 @@ static int instance_end(lua_State *L) {
 
 /* ---- Surveys --------------------------------------------------------------------------------- */
 
+/* repeat_row(hub, id): see ph_hub_repeat_row */
+static int repeat_row(lua_State *L) {
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  size_t n;
+  const char *id = lph_id_arg(L, 2, &n);
+  if (hub && lph_id_fits(n)) ph_hub_repeat_row(hub->h, id, n);
+  return 0;
+}
+
 typedef struct asking {
   ph_survey survey;
   lph_ctx *ctx;
@@ -489,5 +498,6 @@ const luaL_Reg lph_list_functions[] = {{"process_list", process_list},
                                        {"child_is_here", child_is_here},
                                        {"child_belongs_here", child_belongs_here},
                                        {"instance_end", instance_end},
+                                       {"repeat_row", repeat_row},
                                        {"survey", survey},
                                        {NULL, NULL}};

@@ -453,10 +453,10 @@ static bool is_duplicate(lua_State *L) {
   return yes;
 }
 
-/* True if handle_migration has got the spec on the top from the registry. */
-static bool is_moving(lua_State *L, const call *c) {
+/* True if that set of the option `redistribution` has the id of the spec on the top. */
+static bool is_in_set(lua_State *L, const call *c, const char *set) {
   if (c->form != REDISTRIBUTION || !lua_istable(L, -1)) return false;
-  push_redistribution(L, "moving");
+  push_redistribution(L, set);
   lua_pushliteral(L, "id");
   lua_rawget(L, -3);
   bool has_id = lua_rawget(L, -2) != LUA_TNIL;
@@ -477,8 +477,8 @@ static int add_spec(lua_State *L, call *c, size_t index) {
   ph_hub *h = c->hub->h;
   if (!h) return lph_error(L, PH_ENOTALIVE, NULL); /* a handler of a hook has stopped it */
   bool given = false, guided = mapping && ph_hub_is_guided(h);
-  bool moves = is_moving(L, c);
-  bool is_final = moves || c->form == FINAL_SPEC;
+  bool moves = is_in_set(L, c, "moving");
+  bool is_final = c->form == FINAL_SPEC || is_in_set(L, c, "final");
   c->final_count += is_final;
   int refused = guided ? lph_mapping_pack(L, h, mapping, &c->nodes) : 0;
   if (!refused && from)
