@@ -1,4 +1,5 @@
--- The three tables: what a program does, the strategies of its hubs, and what happens to its nodes.
+-- The four tables: what a program does, the strategies of its hubs, what happens to its nodes, and the requests that
+-- the model judges afterwards.
 
 ---@alias plain.place "process"|"server"|"coroutine"|"borrowed"  the last is code that runs under a supervisor's pid
 
@@ -22,6 +23,10 @@
 ---@field run fun(run: plain.run, node: phub.testing.node)
 ---@field ends_node? boolean
 
+---@class plain.request : plain.entry
+---@field run fun(model: plain.model, step: plain.step)
+---@field fits? fun(hub: plain.hub): boolean
+
 local entries = { named = {} }
 
 local function collect(modules)
@@ -41,5 +46,6 @@ entries.actions = collect {
 }
 entries.strategies = collect { "strategies.builtin", "strategies.custom" }
 entries.faults = collect { "faults" }
+entries.requests = collect { "model.requests" }
 
 return entries

@@ -70,6 +70,7 @@ describe("the generator of plain programs", function()
       local plan = plans.draw(number)
       for _, name in ipairs(plan.actions) do unused[name] = nil end
       for _, name in ipairs(plan.faults) do unused[name] = nil end
+      for _, name in ipairs(plan.requests) do unused[name] = nil end
       for _, hub in ipairs(plan.hubs) do
         for _, chosen in pairs(hub.strategies) do unused[chosen.name] = nil end
       end

@@ -34,6 +34,7 @@ local FOUNDING_MS = 6000 -- the founding of a cluster extends timeouts
 ---@field has_anchor boolean  the first node and its hubs never end, so some node remembers each child
 ---@field actions string[]  each name as often as its weight
 ---@field faults string[]  likewise
+---@field requests string[]  likewise
 
 -- Skipped entries draw their numbers too, so that the rest of the plan stays the same.
 local function mixture(list, plan, skipped, draw_weight)
@@ -115,6 +116,7 @@ function plans.draw(seed, skipped)
   end
   plan.actions = mixture(entries.actions, plan, skipped, function() return pick(0, 0, 1, 1, 3) end)
   plan.faults = mixture(entries.faults, plan, skipped, one)
+  plan.requests = mixture(entries.requests, plan, skipped, one)
   return plan
 end
 

@@ -1,6 +1,7 @@
 -- Servers, plain processes and supervisors that perform random actions in all of their callbacks.
 local calls = require "spec.plain.node.calls"
 local draw = require "spec.plain.draw"
+local marks = require "spec.plain.node.marks"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
 
@@ -106,13 +107,16 @@ function START.supervisor()
   }
 end
 
-function children.start(kind, traps, is_of_hub)
+function children.start(kind, traps, is_of_hub, ...)
+  if is_of_hub then marks.check(...) end
   act "borrowed"
   local pid, err = START[kind](traps)
   if pid and is_of_hub then children.instances[pid] = true end
   act "borrowed"
   return program.keep(program.pids, pid), err
 end
+
+children.start_static = children.start
 
 --- A spec for this hub.
 ---@param kind? string  default: a random one
@@ -131,7 +135,7 @@ end
 
 --- The same on all nodes.
 function children.static_spec(hub, id)
-  return { id = id, start = { MODULE, "start", { "server", true, true } }, durable = hub.durable > 0.5 or nil }
+  return { id = id, start = { MODULE, "start_static", { "server", true, true } }, durable = hub.durable > 0.5 or nil }
 end
 
 --- Adds a `child_mapping` to the start options if the hub needs one.

@@ -4,10 +4,13 @@ local children = require "spec.plain.node.children"
 local draw = require "spec.plain.draw"
 local entries = require "spec.plain.entries"
 local jobs = require "spec.plain.node.jobs"
+local marks = require "spec.plain.node.marks"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
 local readiness = require "phub.hub.readiness"
 local report = require "spec.plain.report"
+local sorted_keys = require "phub.internal.sorted_keys"
+local subjects = require "spec.plain.node.subjects"
 
 local process = phub.process
 
@@ -15,8 +18,20 @@ local FUEL_PER_SCRIPT, MOST_FUEL = 12, 40
 
 local node = {}
 
+local function draw_hooks(hub)
+  local hooks = {}
+  for _, key in ipairs(program.plan.hooks) do
+    hooks[key] = { draw.chance(program.plan.hooked) and program.handler(key) or nil }
+  end
+  for _, name in ipairs(sorted_keys(phub.hook)) do
+    if name ~= "ANY" then table.insert(hooks[phub.hook[name]], subjects.handler(hub.id, name)) end
+  end
+  table.insert(hooks[phub.hook.child_data_alter], { id = "mark", fn = marks.alter })
+  return hooks
+end
+
 local function configure(hub, folder)
-  local config = { hub_id = hub.id, runs_children = program.number ~= hub.observer, hooks = {}, child_specs = {} }
+  local config = { hub_id = hub.id, runs_children = program.number ~= hub.observer, child_specs = {} }
   for name, value in pairs(hub.options) do config[name] = value end
   if hub.storage == "database" then
     config.storage = "postgresql://simulated/test"
@@ -27,9 +42,7 @@ local function configure(hub, folder)
     local make = entries.named[chosen.name].make or phub.strategy[kind][chosen.name]
     config[kind .. "_strategy"] = make(chosen.options)
   end
-  for _, key in ipairs(program.plan.hooks) do
-    if draw.chance(program.plan.hooked) then config.hooks[key] = { program.handler(key) } end
-  end
+  config.hooks = draw_hooks(hub)
   for i, id in ipairs(hub.static) do config.child_specs[i] = children.static_spec(hub, id) end
   return config
 end

@@ -1,6 +1,7 @@
 -- Children whose fate the ledger can judge: each id is used once, and a job ends only on an order, which it notes.
 local children = require "spec.plain.node.children"
 local draw = require "spec.plain.draw"
+local marks = require "spec.plain.node.marks"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
 local report = require "spec.plain.report"
@@ -57,7 +58,8 @@ local function trace_end(id, pid)
   report.trace("%s of %s exits: %s", pid, id, report.show(reason))
 end
 
-function jobs.start(job)
+function jobs.start(job, ...)
+  marks.check(...)
   local pid = job.is_server and assert(gen_server.start_link(server, job)) or process.spawn_link(run_plain, job)
   children.instances[pid] = true
   process.spawn(trace_end, job.id, pid)

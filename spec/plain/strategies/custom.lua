@@ -1,5 +1,6 @@
 -- Custom strategies of each kind, whose methods fail, wait, or return nonsense until the run calms down.
 local draw = require "spec.plain.draw"
+local marks = require "spec.plain.node.marks"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
 local report = require "spec.plain.report"
@@ -67,7 +68,7 @@ end
 function STEPS.need(hub, children, node)
   for _, child in ipairs(children) do
     local may_end = child.spec.id:find ":job" or child.spec.id:find ":replaced"
-    if may_end then STEPS.start(hub, { child }, node) else hub:send(child.spec, { "ignored" }) end
+    if may_end then STEPS.start(hub, { child }, node) else hub:send(marks.without(child.spec), { "ignored" }) end
   end
 end
 
