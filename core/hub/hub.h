@@ -531,8 +531,5 @@ typedef struct ph_survey {
  * reached. PH_ENOMEM: nothing was asked. */
 int ph_hub_survey(ph_hub *h, uint64_t due, ph_survey *s) PH_MUST_CHECK;
 void ph_survey_end(ph_survey *s); /* before or after done: frees the rows */
-/* Tells all members of the child's starts and recent ends, whoever has written these. A later
- * survey thus shows that they know. */
-void ph_hub_repeat_row(ph_hub *h, const char *id, size_t len);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "hub/news.h"
 
 static void over(ph_timer *t) {
   ph_survey *s = PH_CONTAINER(t, ph_survey, timer);

@@ -5,6 +5,7 @@
  * first, all at once. */
 #include <string.h>
 
+#include "hub/news.h"
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
 #include "process/outbox.h"

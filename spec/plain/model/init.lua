@@ -10,6 +10,7 @@ local sorted_keys = require "phub.internal.sorted_keys"
 
 local STEPS = 14
 local POLL_MS, PATIENCE_MS = 400, 90000
+local STEADY_MS = 40000 -- after the recovery, the rest of the minute in which an unsteady node takes no children
 local SLEEP_AFTER_MS = 1000
 local NEWS_MS = 400 -- for a change to reach all nodes, also through a slow custom strategy
 
@@ -197,9 +198,11 @@ function Model.play(run, hub)
   local self = setmetatable({
     hub = hub, cluster = run.cluster, ids = { "m1", "m2", "m3", "m4" }, children = {}, versions = 0, touched = {},
   }, Model)
+  if not run.plan.is_gentle then run.cluster:sleep(STEADY_MS) end
   for _, node in ipairs(run.cluster) do self:request(node, "phub.undrain") end
   self.members = self:request(run.cluster[1], "phub.nodes", { include_local = true }).value
   self.factor = math.min(math.tointeger(hub.factor) or #self.members, #self.members)
+  if hub.is_guided and self.factor < (math.tointeger(hub.factor) or 0) then return end -- no child_mapping is valid
   self:await_rest()
   self.hooks = hooks.new(self)
   local requests = {}

@@ -137,6 +137,7 @@ local function start(model, step)
     return model.expect("the refusal", { "already_started", listed }, { err.code, err.children })
   end
   local expected = apply_batch(model, step, specs, options, options.check_existing and "fails" or "is left")
+  model.expect("the error", nil, code_of(outcome))
   if not options.awaitable then return check_log(model, specs, expected) end
   check_batch(model, step, expected, outcome)
 end
