@@ -8,7 +8,7 @@ describe("children that fail on all nodes alike", function()
   for _, case in ipairs { { HOT, "crash" }, { DURABLE, "crash" }, { HOT, "alter" }, { DURABLE, "alter" } } do
     local kind, bug = table.unpack(case)
     it(("stop no deploy: %s, in %s"):format(kind.name, bug), function()
-      local site <close> = open(kind)
+      local site <close> = open(kind, {}, 5) -- few, since a refused state is retried for a minute
       for number = 1, 3 do site:restart(number, { bug = bug }) end
       site.cluster:sleep(70000)
       site:deploy { bug = bug }

@@ -36,13 +36,13 @@ function Site:__close(err)
   getmetatable(self.cluster).__close(self.cluster, err)
 end
 
-local function open(kind, release)
+local function open(kind, release, children)
   local site = setmetatable({ kind = kind, files = {}, counts = {} }, Site)
   local actors = kind.actors and { site:file_of {}, storage = kind.storage }
   site.cluster = testing.cluster { seed = SEED, actors = actors, timeout = 200000, delays = { network = 1 } }
   for i = 1, kind.actors and 0 or 3 do on(site.cluster[i], "start", kind, release or {}) end
   site.cluster:settle()
-  for i = 1, app.CHILDREN do site.counts[i] = assert(on(site.cluster[1], "add", kind, i, FIRST)) end
+  for i = 1, children or app.CHILDREN do site.counts[i] = assert(on(site.cluster[1], "add", kind, i, FIRST)) end
   site.cluster:sleep(3000)
   return site
 end
