@@ -280,8 +280,8 @@ end
 function readers.look(def, id, message, timeout)
   local body = once.pack(message, "message")
   local outcome, err = read(def, id, body, timeout)
-  local may_be_of_old_node = outcome and outcome.reply and not outcome.is_fenced
-  if not (may_be_of_old_node and core.once_unpack(outcome.reply)[1] == true) then return outcome, err end
+  local unfenced = outcome and not outcome.is_fenced and outcome.reply
+  if not (unfenced and core.once_unpack(unfenced)[1] == true) then return outcome, err end
   -- A node of 0.8.0 answers true if the reader has returned nothing, so this node has to run the reader.
   outcome, err = read_fetched(def, id:sub(#def.name + 2), body, timeout)
   if outcome or err then return outcome, err end

@@ -23,6 +23,7 @@ local READ_MS = 5000
 local PAUSES = backoff(100, 30000) -- after reads that have failed
 local GAP = "gap"
 local GAPS_PER_MS = 5 -- so that the reads after a change of the nodes leave room for calls
+local ONLY_IN_TASKS = "actor.wait works only in a task: no other method could change the actor while this one waits"
 
 local watchers = {} ---@type table<phub.pid, true>
 local monitor ---@type phub.ref?
@@ -129,10 +130,7 @@ end
 ---@return any
 ---@return phub.error?
 function waits.wait(ms, reader, ...)
-  local job = context.expect "wait".job
-  if not job then
-    mistakes.raise "actor.wait works only in a task: no other method could change the actor while this one waits"
-  end
+  local job = context.expect "wait".job or mistakes.raise(ONLY_IN_TASKS) --[[@as phub.actor.job]]
   local def = assert(registry.get(job.type))
   check_arguments(def, ms, reader)
   local body, err = core.once_pack(messages.new(reader, ...), "arguments")
