@@ -169,6 +169,16 @@ static void vote_is_stored(ph_hub *h, ph_fence *f) {
   ph__writer_wake(h, PH_CONTAINER(f, ph_candidacy, stored)->writer);
 }
 
+/* True if the writer's undecided claim differs from `next` only in its counter. */
+static bool can_repeat(const ph_writer *w, const ph_claim *next, const ph_peer *second) {
+  if (!w->may_repeat || ph__is_outbid(w)) return false;
+  const ph_claim *last = w->reg->claims;
+  if (last->epoch.owner != next->epoch.owner || last->epoch.second != next->epoch.second)
+    return false;
+  if (second && second->run != w->second_run) return false;
+  return last->flags == next->flags && ph_number_eq(last->num, next->num);
+}
+
 bool ph__claim_begin(ph_hub *h, ph_writer *w) {
   ph_reg *reg = w->reg;
   /* Such a claim would be dropped at once (copy.c), and the fenced handle would open again. */
@@ -186,6 +196,7 @@ bool ph__claim_begin(ph_hub *h, ph_writer *w) {
                     .flags = ph__lazy_flags(h, second) | PH_CLAIM_WITNESSED};
   ph_candidacy *a = ph_alloc(h->env, sizeof *a);
   bool is_highest = !reg->claims || ph__epoch_compare(claim.epoch, reg->claims->epoch) > 0;
+  if (can_repeat(w, &claim, second)) claim.epoch = w->epoch;
   if (!a || !is_highest || ph__claim_insert(h, reg, &claim)) {
     ph_free(h->env, a);
     ph__writer_delay(h, w);

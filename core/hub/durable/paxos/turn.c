@@ -86,6 +86,14 @@ static bool is_claim_outdated(ph_hub *h, const ph_writer *w) {
   return ph__is_held_up(h, w) && ph__has_better_pair(h, w);
 }
 
+/* Only a commit drops claims, and each purge changes the roster. So a blocked writer asks for the
+ * same epoch again, or its claims would pile up on every voter. Nothing was written under it. */
+static void renew_claim(ph_hub *h, ph_writer *w) {
+  ph__writer_enter(h, w, PH_WRITER_WAITS);
+  w->may_repeat = w->handle->blocked && ph__is_strict(h);
+  (void)claim(h, w);
+}
+
 static void keep_claiming(ph_hub *h, ph_writer *w) {
   if (ph__pacing_fetch(h, w))
     ph__claim_advance(h, w);
@@ -105,7 +113,7 @@ static void advance(ph_hub *h, ph_writer *w) {
   else if (w->step == PH_WRITER_WRITES)
     keep_writing(h, w);
   else if (is_claim_outdated(h, w))
-    claim_anew(h, w);
+    renew_claim(h, w);
   else if (!ph__is_behind(h))
     keep_claiming(h, w);
 }

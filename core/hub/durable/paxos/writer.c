@@ -59,6 +59,7 @@ void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step) {
   if (w->feeds) ph__feeds_end(h, w);
   ph__standing_unwatch(h, w);
   ph__write_cancel(h, w);
+  w->may_repeat = false;
   w->step = (uint8_t)step;
 }
 
@@ -158,8 +159,12 @@ void ph__writers_restart(ph_hub *h) {
 }
 
 void ph__writers_fence(ph_hub *h) {
-  PH_EACH(ph_writer, w, &h->durable.writers.all, all)
-    if (w->own) ph__writer_end(h, w, PH_HANDLE_FENCED);
+  PH_EACH(ph_writer, w, &h->durable.writers.all, all) {
+    if (w->own)
+      ph__writer_end(h, w, PH_HANDLE_FENCED);
+    else
+      ph__writer_restart(h, w); /* its next epoch has to exceed those that were lost */
+  }
 }
 
 ph_copy *ph__own_copy(const ph_reg *reg) {
@@ -195,6 +200,7 @@ void ph__writer_check(const ph_writer *w) {
   PH_VERIFY(ph_list_empty(&w->job.list) == (w->queue == PH_QUEUE_NONE));
   PH_VERIFY(w->handle->committed <= w->handle->written && w->sent <= w->handle->written);
   PH_VERIFY(w->sent || !w->awaits_second);
+  PH_VERIFY(!w->may_repeat || w->step == PH_WRITER_WAITS);
   if (w->step == PH_WRITER_WRITES)
     PH_VERIFY(ph__epoch_compare(w->own->epoch, w->epoch) == 0);
   else

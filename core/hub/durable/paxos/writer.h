@@ -120,6 +120,7 @@ struct ph_writer { /* ph_handle.impl */
   bool synced : 1;        /* the disk here has had its turn with the write under way, or will */
   bool outbid : 1;        /* another node has refused this epoch */
   bool refreshes : 1;     /* a new claim is wanted */
+  bool may_repeat : 1;    /* it WAITS, and its last epoch is undecided: see renew_claim */
   bool is_large : 1;      /* when its records were last measured: see standing.c */
   uint32_t round;         /* the last ph_writers.round that has queued it */
 };
