@@ -3,7 +3,11 @@
  * A member is a storage, or one run of a hub without one. So an emptied node is another member, and
  * cannot vote for what it has forgotten. A member is dead once its hub has ended without a storage,
  * its name has returned with another identity, or the operator has forgotten it. Deaths are stored,
- * and each status passes them on for as long as a claim or the roster names the member. */
+ * and each status passes them on for as long as a claim or the roster names the member.
+ *
+ * A forgotten or replaced storage may return much later, so its death is kept beyond that. If its
+ * id lived again, any other old directory could still bring the news of that death, at any moment.
+ */
 #include <string.h>
 
 #include "hub/durable/membership/private.h"
@@ -13,12 +17,28 @@ enum {
   UNNAMED_MS = 600000, /* so long an absent peer is kept that nothing names */
   AWAIT_ORIGINAL_MS = 10000,
   FORGOTTEN_MOST = 256,
+  REPLACED_MOST = 64, /* for older ones, see was_replaced in status.c */
   LISTED_MOST = 1 << 16
 };
 enum { LISTED_DEAD = 1, LISTED_FORGOTTEN = 2, LISTED_IMPORTS = 4 };
 
 static bool is_named(const ph_peer *p, const char *name, size_t n) {
   return ph_same(p->name, strlen(p->name), name, n);
+}
+
+static bool is_replaced(const ph_peer *p) {
+  return p->life == PH_PEER_DEAD && ph__id_has_storage(p->status.id);
+}
+
+static size_t count_replaced(const ph_hub *h) {
+  size_t count = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) count += is_replaced(p);
+  return count;
+}
+
+/* For each peer of a walk in the list's order. `left` begins as count_replaced. */
+static bool is_recently_replaced(const ph_peer *p, size_t *left) {
+  return is_replaced(p) && (*left)-- <= REPLACED_MOST;
 }
 
 void ph__peers_sweep(ph_hub *h) {
@@ -35,7 +55,9 @@ void ph__peers_sweep(ph_hub *h) {
     bool is_needed = p->member || p->voter || (keeps_importers && p->status.flags & PH_HAS_IMPORTS);
     ph__peer_swept(p, is_needed || ph__claims_naming(h, p->status.id) > 0, now);
   }
+  size_t replaced = count_replaced(h);
   PH_EACH_SAFE(ph_peer, p, &all->all, all) {
+    if (is_recently_replaced(p, &replaced)) continue;
     if (p->life == PH_PEER_FORGOTTEN && forgotten-- <= FORGOTTEN_MOST) continue;
     if (now - p->named_at >= PH_MS(UNNAMED_MS) && !h->durable.writers.claiming) ph__peer_drop(h, p);
   }
@@ -102,11 +124,13 @@ static bool is_listed(const ph_hub *h, const ph_peer *p, ph_listing listing, boo
 void ph__w_peers(const ph_hub *h, ph_buf *b, ph_listing listing) {
   bool lists_importers = ph__lists_all_importers(h);
   uint32_t count = 0;
+  size_t replaced = count_replaced(h);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    count += is_listed(h, p, listing, lists_importers);
+    count += is_recently_replaced(p, &replaced) || is_listed(h, p, listing, lists_importers);
   ph_w_array(b, 3 * count);
+  replaced = count_replaced(h);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    if (!is_listed(h, p, listing, lists_importers)) continue;
+    if (!is_recently_replaced(p, &replaced) && !is_listed(h, p, listing, lists_importers)) continue;
     ph_w_uint(b, p->status.id);
     ph_w_cstr(b, p->name);
     uint64_t flags = (ph__is_dead(p) ? LISTED_DEAD : 0) |

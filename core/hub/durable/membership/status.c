@@ -132,6 +132,22 @@ static void bury_predecessors(ph_hub *h, const ph_peer *p, bool is_new) {
       ph__peer_bury(h, old, PH_PEER_DEAD);
 }
 
+/* Recognises a replaced storage whose death no member remembers, as after a replacement under
+ * 0.8.0: the cluster has gone on without it, and a voter has taken its name since. Nothing depends
+ * on its id. A renamed storage may just have changed places with that voter. */
+static bool was_replaced(const ph_hub *h, const ph_peer *p, const ph_status *s) {
+  const ph_durable *d = &h->durable;
+  bool has_older_roster =
+      s->flags & PH_IS_STRICT && s->cluster == d->cluster.id && s->roster < d->roster.number;
+  if (!has_older_roster || s->flags & PH_IS_RENAMED || ph__is_behind(h)) return false;
+  if (p->voter || ph__claims_naming(h, p->status.id) > 0) return false;
+  PH_EACH(const ph_peer, next, &d->peers.all, all) {
+    bool is_absent_voter = next->voter && !next->member && !ph__is_dead(next);
+    if (is_absent_voter && strcmp(next->name, p->name) == 0) return true;
+  }
+  return false;
+}
+
 static int attach(ph_hub *h, ph_member *m, const ph_status *s) {
   uint64_t id = s->id;
   const ph_nodeent *node = m->node;
@@ -146,6 +162,7 @@ static int attach(ph_hub *h, ph_member *m, const ph_status *s) {
   ph_key last_name = {p->name, strlen(p->name)};
   if (!ph__member_named(h, p->name, last_name.n)) ph__forget_vote(h, last_name); /* it is renamed */
   ph__peer_attach(h, p, m, name);
+  if (was_replaced(h, p, s)) ph__peer_bury(h, p, PH_PEER_DEAD);
   if (ph__is_dead(p)) m->status_serial = UINT64_MAX; /* it has yet to hear of that */
   bury_predecessors(h, p, !known && (!(s->flags & PH_IS_STRICT) || PH_BROKEN(RENAMED)));
   ph__peers_review_split(h);
