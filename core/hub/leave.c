@@ -6,6 +6,7 @@
  *  2. then for at most GRACE_MS, while it has requests, or the relay of a durable subscriber. */
 #include "hub/children/subscriptions.h"
 #include "hub/internal.h"
+#include "hub/verify.h"
 
 enum { ASK_MS = 100 };
 enum { GRACE_MS = 4500 }; /* leaves time to withdraw what is unfinished, within 5 s */
@@ -223,6 +224,18 @@ static void warn_of_dropped_states(ph_hub *h) {
           count, count == 1 ? " has" : "ren have");
 }
 
+/* Likewise, the last node of a hub is expected to have the only copies. */
+static void warn_of_only_copies(const ph_hub *h) {
+  if (!h->life.stops || !ph__others_stay(h)) return;
+  size_t count = ph_hub_last_copies(h, h->self.node->name, h->self.node->name_len).only;
+  if (count == 0) return;
+  const char *consequence = h->cfg.store ? "Start it again with the same directory, and do not "
+                                           "forget it"
+                                         : "It has no storage that could keep them";
+  ph_logf(h->env, PH_LOG_WARN, "hub %s: this node leaves with the only copy of %zu state%s. %s",
+          h->id, count, count == 1 ? "" : "s", consequence);
+}
+
 static void warn_of_remaining_states(ph_hub *h) {
   const char *why = "dsup_shutdown_timeout has expired";
   PH_EACH(const ph_child, c, &h->children.all, list)
@@ -237,6 +250,7 @@ bool ph__leave_done(ph_hub *h) {
   if (ph_now(h->env) >= h->life.stop_deadline)
     ph_logf(h->env, PH_LOG_WARN, "hub %s: not everything could be handed over in time", h->id);
   warn_of_dropped_states(h);
+  warn_of_only_copies(h);
   warn_of_remaining_states(h);
   return true;
 }

@@ -32,6 +32,17 @@ bool ph_hub_read_error(ph_hub *h);
 /* True if only absent nodes have some state. Looks at every register. */
 bool ph_hub_lacks_states(const ph_hub *h);
 
+typedef struct ph_last_copies { /* on one node, as numbers of states */
+  size_t only;                  /* no other node has a copy */
+  size_t with_absent;           /* the other copy is on a node that is absent */
+  bool is_known;                /* false on an observer, and while the table is being replaced */
+} ph_last_copies;
+/* By this node's table of claims. Looks at every register. */
+ph_last_copies ph_hub_last_copies(const ph_hub *h, const char *name, size_t len);
+/* The name of an absent voter that children wait for, and that cannot return because a member has
+ * its name. NULL: there is none. */
+const char *ph_hub_displaced_voter(const ph_hub *h);
+
 /* The next absent member that has a storage and is not forgotten; prev NULL: the first. */
 const char *ph_hub_next_absent(const ph_hub *h, const char *prev);
 

@@ -73,9 +73,10 @@ end
 ---@param hub phub.hub
 ---@return string?
 function readiness.of_hub(hub)
-  local state = core.hub_readiness(hub)
+  local state, displaced_voter = core.hub_readiness(hub)
   if select(2, core.hub_database(hub)) then return "has lost its database" end
   if core.is_partitioned(hub) and state ~= "refused" then return "is partitioned" end
+  if displaced_voter then return ("waits for the directory that %s had before"):format(displaced_voter) end
   if state == "repairs" and has_same_zone_states(hub) then return "is moving replicas to other zones" end
   return OBSTACLES[state] or readiness.is_starting() and core.hub_is_joining(hub) and OBSTACLES.joins or nil
 end

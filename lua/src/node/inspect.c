@@ -1,6 +1,7 @@
 /* Reads of the node's state for lua/phub/inspect: counters, statistics of hubs, blocked calls. */
 #include "base/log.h"
 #include "hub/stats.h"
+#include "hub/verify.h"
 #include "hubs/hubs.h"
 #include "node/node.h"
 
@@ -251,13 +252,28 @@ static int hub_is_joining(lua_State *L) {
   return 1;
 }
 
-/* hub_readiness(hub) -> "joins", "repairs" or "refused"; nil if it is ready, or has ended */
+/* hub_readiness(hub) -> "joins", "repairs" or "refused"; nil if it is ready, or has ended.
+ * The second result is that of ph_hub_displaced_voter, while the hub joins. */
 static int hub_readiness(lua_State *L) {
   static const char *const names[] = {
       [PH_JOINS] = "joins", [PH_REPAIRS] = "repairs", [PH_REFUSED] = "refused"};
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
-  lua_pushstring(L, hub ? names[ph_hub_readiness(hub->h)] : NULL);
-  return 1;
+  ph_readiness readiness = hub ? ph_hub_readiness(hub->h) : PH_READY;
+  lua_pushstring(L, names[readiness]);
+  lua_pushstring(L, readiness == PH_JOINS ? ph_hub_displaced_voter(hub->h) : NULL);
+  return 2;
+}
+
+/* hub_last_copies(hub, node name) -> only, with_absent; nothing if this node cannot tell */
+static int hub_last_copies(lua_State *L) {
+  size_t n;
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  const char *name = luaL_checklstring(L, 2, &n);
+  ph_last_copies count = hub ? ph_hub_last_copies(hub->h, name, n) : (ph_last_copies){0};
+  if (!count.is_known) return 0;
+  lua_pushinteger(L, (lua_Integer)count.only);
+  lua_pushinteger(L, (lua_Integer)count.with_absent);
+  return 2;
 }
 
 /* ---- A process ------------------------------------------------------------------------------- */
@@ -294,5 +310,6 @@ const luaL_Reg lph_inspect_functions[] = {{"counters", counters},
                                           {"hub_stats", hub_stats},
                                           {"hub_is_joining", hub_is_joining},
                                           {"hub_readiness", hub_readiness},
+                                          {"hub_last_copies", hub_last_copies},
                                           {"pending_call", pending_call},
                                           {NULL, NULL}};

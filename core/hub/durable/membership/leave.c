@@ -45,12 +45,20 @@ static size_t count_needs(const ph_hub *h, uint64_t partner) {
   return count;
 }
 
+/* All members go by the strategies of the oldest one that stays. So a member with other strategies
+ * may get its quorum through this leave, and that of the nodes which leave at the same time. */
+static bool may_have_quorum(const ph_hub *h, const ph_member *m) {
+  if (!ph__partitioned(m)) return true;
+  const ph_bytes *own = h->self.strategies, *theirs = m->strategies;
+  return theirs && !ph_same(own->data, own->len, theirs->data, theirs->len);
+}
+
 /* What this node is still needed for: replicas, and its vote for a roster without it. */
 static size_t needs(ph_hub *h) {
   const ph_peer *stayer = NULL;
   size_t stayers = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (ph__is_responsive(p) && !p->member->leaving && !ph__partitioned(p->member) &&
+    if (ph__is_responsive(p) && !p->member->leaving && may_have_quorum(h, p->member) &&
         !ph__is_dead(p)) {
       stayer = p;
       stayers++;

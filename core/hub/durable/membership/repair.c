@@ -4,7 +4,7 @@
  * are. An operator goes on to the next node as soon as this one is ready. Until then the roster has
  * to include this node, and the states that lost a copy with its predecessor need a second one
  * again. Whatever waits for an absent node or a failing disk is not waited for here, because the
- * remedy may be the start of that next node. */
+ * remedy may be the start of that next node. That is no remedy for a voter whose name is taken. */
 #include <string.h>
 
 #include "hub/durable/membership/private.h"
@@ -187,6 +187,20 @@ static bool has_absent_successor(const ph_hub *h, const ph_peer *p) {
   return true;
 }
 
+static bool is_name_taken(const ph_hub *h, const ph_peer *p) {
+  PH_EACH(const ph_peer, other, &h->durable.peers.all, all)
+    if (other != p && is_present(other) && strcmp(other->name, p->name) == 0) return true;
+  return false;
+}
+
+const char *ph_hub_displaced_voter(const ph_hub *h) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!p->voter || p->member || ph__is_dead(p) || !is_name_taken(h, p)) continue;
+    return !can_vote(h) || ph_hub_lacks_states(h) ? p->name : NULL;
+  }
+  return NULL;
+}
+
 /* With a dead voter in the roster, the next replacement could leave a dead majority. */
 static bool is_roster_current(const ph_hub *h) {
   const ph_peer *self = h->durable.peers.self;
@@ -217,7 +231,7 @@ static bool expects_vote(const ph_hub *h) {
 
 bool ph__is_synchronised(const ph_hub *h) {
   return h->view.agreed && ph__all_met(h) && !ph__partitioned(&h->self) && has_all_claims(h) &&
-         is_roster_current(h) && !expects_vote(h);
+         is_roster_current(h) && !expects_vote(h) && !ph_hub_displaced_voter(h);
 }
 
 static void caught_up(ph_hub *h, ph_fence *f) {
@@ -246,6 +260,46 @@ uint64_t ph__catch_up_run(ph_hub *h) {
 }
 
 /* ---- For operators */
+
+/* Where the copies of a claim are, in the order of the damage that the loss of one node does. */
+typedef enum holders {
+  HELD_ELSEWHERE,    /* not on that node, or also on a present one */
+  HELD_WITH_ABSENT,  /* on that node, and on another one that is absent */
+  HELD_BY_NODE_ALONE /* the other node is dead, or there was none */
+} holders;
+
+static holders holders_of(const ph_hub *h, const ph_claim *c, ph_key name) {
+  const uint64_t ids[] = {c->epoch.owner, c->epoch.second};
+  bool names_node = false;
+  bool has_absent = false;
+  for (size_t i = 0; i < 2 && ids[i]; i++) {
+    const ph_peer *p = ph__peer(h, ids[i]);
+    if (p && ph__is_dead(p)) continue;
+    if (p && ph_key_is(&name, p->name, strlen(p->name)))
+      names_node = true;
+    else if (is_present(p))
+      return HELD_ELSEWHERE;
+    else
+      has_absent = true;
+  }
+  if (!names_node) return HELD_ELSEWHERE;
+  return has_absent ? HELD_WITH_ABSENT : HELD_BY_NODE_ALONE;
+}
+
+ph_last_copies ph_hub_last_copies(const ph_hub *h, const char *name, size_t len) {
+  ph_last_copies count = {.is_known = !ph__observes(h) && !ph__is_behind(h)};
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    if (!holds_state(h, reg)) continue;
+    holders worst = HELD_ELSEWHERE;
+    for (const ph_claim *c = reg->claims; c; c = c->flags & PH_CLAIM_COMMITTED ? NULL : c->next) {
+      holders found = holders_of(h, c, (ph_key){name, len});
+      if (found > worst) worst = found;
+    }
+    count.only += worst == HELD_BY_NODE_ALONE;
+    count.with_absent += worst == HELD_WITH_ABSENT;
+  }
+  return count;
+}
 
 bool ph_hub_zone_stats(ph_hub *h, ph_zone_stats *out) {
   const ph_peer *self = h->durable.peers.self;
