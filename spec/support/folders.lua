@@ -12,6 +12,15 @@ function folders.new()
   return made[#made]
 end
 
+--- The same in memory, if the system allows that. Simulated nodes then do not wait for a real disk.
+---@return string
+function folders.new_in_memory()
+  local path = uv.fs_mkdtemp "/dev/shm/phub-spec-XXXXXX"
+  if not path then return folders.new() end
+  made[#made + 1] = path
+  return path
+end
+
 local function remove(path)
   if assert(uv.fs_lstat(path)).type ~= "directory" then return assert(uv.fs_unlink(path)) end
   assert(uv.fs_chmod(path, tonumber("700", 8)))

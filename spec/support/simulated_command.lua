@@ -2,12 +2,16 @@
 local core = require "phub.core"
 local phub = require "phub"
 
-local function main(name, words)
+local function start_node(name)
   local options = assert(require "phub.internal.node_options".complete {
     name = name, heartbeat_interval = 100, heartbeat_timeout = 60000, max_message = 1 << 30, max_queue = 1 << 31,
   })
   options.listen = nil
   assert(core.node_start(options))
+end
+
+local function main(name, words)
+  if not core.node_started() then start_node(name) end
   function phub.run(fn) return fn() end -- the loop runs already
   local parts = {}
   local output = {
@@ -49,6 +53,22 @@ function simulated_command.finish(host)
   local code, text = host:run(function() return select(2, _G.assert(table.unpack(_G.outcome:await()))) end)
   host.cluster.world:kill(host.number)
   return code, text
+end
+
+--- Returns a function like this module, which runs all of its commands on one host. That is much cheaper for many.
+--- Add no node to the cluster afterwards, because the host has taken the next number.
+function simulated_command.session(cluster)
+  local host = add_host(cluster[1])
+  return function(node, words)
+    return host:run(function(...)
+      local code, text = main(...)
+      while core.node_list()[1] do -- or the next command would use this link
+        core.node_disconnect(core.node_list()[1])
+        core.sleep(1)
+      end
+      return code, text
+    end, host.name, aimed_at(node, words))
+  end
 end
 
 --- Asks `node`, over a link on which bytes take `delay_ms`. Returns the exit code and all output.
