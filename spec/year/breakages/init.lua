@@ -71,6 +71,14 @@ breakages.all = {
     failure = "a page that its state forbids",
   },
   {
+    name = "replay_counts_from_clock", -- its timers are late by the time of the suspension
+    file = "phub/once/effects/timers.lua",
+    right = "first = ms - lag_of(self)",
+    wrong = "first = ms",
+    entry = "due times",
+    failure = "the due time of .* is off by",
+  },
+  {
     name = "cron_repeats_after_clock_step", -- the next time follows from the clock alone
     file = "phub/actor/timers/schedules.lua",
     right = "math.max(now, due)",
