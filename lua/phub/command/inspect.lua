@@ -90,7 +90,7 @@ local function say_contents(report)
   end)
   if report.messages and report.messages.count == 0 then say "no unread messages" end
   say_list("timers", report.timers, function(timer)
-    say("  %s %s", timer.name or "sends " .. render.text(timer.value), inspection.due_text(timer))
+    say("  %s %s", timer.name or ("sends " .. render.text(timer.value)), inspection.due_text(timer))
   end)
   for _, tie in ipairs(TIES) do say_list(tie[2], report[tie[1]], function(text) say("  %s", text) end) end
   say_tree("children", report.children, "  ")

@@ -60,7 +60,7 @@ end
 local function read_places(hub_id, text)
   local by_name, places = {}, {}
   inspect.children({ hub = hub_id }, function(ids, place)
-    local name = place.node or place.waiting
+    local name = place.node or place.waiting --[[@as string]]
     local known = by_name[name] or { node = place.node, waiting = place.waiting, count = 0, ids = {} }
     by_name[name] = known
     for _, id in ipairs(ids) do

@@ -123,9 +123,10 @@ end
 
 ---@param taps phub.tail.tap[]
 local function install(taps)
-  local wanted = { [0] = run_tapped } ---@type table  see set_taps in lua/src/process/observe.c
+  local wanted = {} ---@type table<any, any>  see set_taps in lua/src/process/observe.c
+  wanted[0] = run_tapped
   for i, tap in ipairs(taps) do
-    local target = tap.filter.target
+    local target = tap.filter.target --[[@as string]]
     wanted[i] = target
     wanted[target] = true
     for _, match in ipairs(targets.find(target)) do wanted[match.pid] = true end

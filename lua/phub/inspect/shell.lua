@@ -31,11 +31,11 @@ local CHUNK_NAME = "=shell"
 ---@field state "idle"|"running"|"interrupted"|"closed"
 ---@field worker phub.pid
 ---@field coroutine? thread  of the worker
----@field work phub.future  gives the worker its next input
+---@field work phub.future.object  gives the worker its next input
 ---@field events phub.shell.event[]
 ---@field unread integer  bytes in `events`
 ---@field dropped integer  lines of other processes for which there was no room
----@field changed phub.future  resolved and replaced when events are added or fetched
+---@field changed phub.future.object  resolved and replaced when events are added or fetched
 local Session = {}
 Session.__index = Session
 
@@ -169,7 +169,7 @@ function Session:close()
 end
 
 ---@param reader string
----@param opened phub.future
+---@param opened phub.future.object
 function Session:supervise(reader, opened)
   self:start_worker()
   opened:resolve(true)

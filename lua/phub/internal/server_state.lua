@@ -72,10 +72,10 @@ function server_state.get(dest, timeout)
   local request = setmetatable({ op = "state" }, core.once_envelope)
   local pid, reply, err
   if is_child then
-    err = check_child(dest, ms_left)
+    err = check_child(dest --[[@as table]], ms_left)
     if not err then reply, err = core.server_call(dest, request, ms_left()) end
   else
-    local node = is_remote_name and dest[2] or core.is_pid(dest) and dest.node or core.node_self()
+    local node = is_remote_name and dest[2] or core.is_pid(dest) and (dest --[[@as any]]).node or core.node_self()
     pid, err = find(node, is_remote_name and dest[1] or dest, ms_left())
     if pid then reply, err = core.call_with_envelope(pid, request, ms_left()) end
   end

@@ -13,7 +13,7 @@ local LEAVES = { exit = true, quit = true, ["os.exit()"] = true }
 
 ---@class phub.shell.client
 ---@field node phub.command.link
----@field ending phub.future  of the input that runs, with its last event
+---@field ending phub.future.object  of the input that runs, with its last event
 ---@field lost? phub.error  why the shell has ended
 local Client = {}
 Client.__index = Client

@@ -118,7 +118,9 @@ function processes.list(say, filter, ranking)
   for _, answer in pairs(answers) do
     all.count = all.count + answer.count
     has_hub = has_hub or answer.has_hub
-    for _, row in ipairs(answer.rows or {}) do list.insert_ranked(all.rows, row, ranking.by, ranking.most) end
+    if ranking then
+      for _, row in ipairs(answer.rows or {}) do list.insert_ranked(all.rows, row, ranking.by, ranking.most) end
+    end
   end
   if has_hub or next(failed) then return all end
   return nil, core.error("not_alive", "no node runs a hub " .. filter.hub)

@@ -66,7 +66,7 @@ end
 ---@return string
 function mailboxes.process_text(pid)
   local text, view = core.text(pid), core.process_view(pid)
-  if text:find "%.0>$" then return "a process of " .. pid.node end
+  if text:find "%.0>$" then return "a process of " .. (pid --[[@as any]]).node end
   local name = view and (view.id or view.names[1] or view.own_hub and "hub " .. view.own_hub)
   return name and ("%s (%s)"):format(text, name) or text
 end
@@ -78,7 +78,7 @@ function mailboxes.sender(message)
   if message.kind == "timer" or message.kind == "topic" then return message.kind end
   if OWN_KINDS[message.kind] then return "hub" end
   if message.from and SENT_BY_PROCESS[message.kind] then return mailboxes.process_text(message.from) end
-  return "a process of " .. (message.from and message.from.node or core.node_self())
+  return "a process of " .. (message.from and (message.from --[[@as any]]).node or core.node_self())
 end
 
 return mailboxes

@@ -41,7 +41,7 @@ local MAX_CUTS = 100
 ---@field is_brief? boolean  the value is one of many
 
 ---@class phub.outline.work
----@field queue { value: table, node: phub.outline.node, path: string, depth: integer }[]
+---@field queue { value: table, node: phub.outline.node, path: string, depth: integer, needs_count?: boolean }[]
 ---@field shown table<table, string>  their paths
 ---@field cuts phub.outline.cut[]
 ---@field entries integer  that may still be shown
