@@ -1,7 +1,7 @@
 -- The procedures of doc/operations/storage.md and zones.md, with random details.
 --
 -- Each takes the site, and returns false if it does not apply. Otherwise it may return a function that undoes it.
--- That function is called before any other procedure changes the members, or not at all.
+-- That function is called before the next procedure, or not at all.
 local random = math.random
 
 local MOST_MEMBERS = 6
@@ -23,6 +23,7 @@ local function take_down(site, node)
 end
 
 local function restart(site, node, change)
+  if random(8) == 1 then site:begin_slow_calls(pick(site.members)) end
   take_down(site, node)
   if change then change(node) end
   site:start(node)
@@ -33,12 +34,14 @@ local function restart_all(site, change)
   for _, node in ipairs(site.members) do restart(site, node, change) end
 end
 
--- After a change of the members, `phub ready` fails for the old cluster size until the last node has the new one.
-local function roll_out_size(site, nodes)
+-- The old cluster size applies until the last node has the new one.
+local function roll_out_lower_size(site)
+  local nodes = site.members
+  if #nodes > 1 then site:await_ready(nodes[1], "--ignore", "zone_needed") end
   for _, node in ipairs(nodes) do
     take_down(site, node)
     site:start(node)
-    site:await_absence(node, { no_quorum = true, not_ready = true, single_copies = true, zone_repair = true })
+    site:await_ready(node, "--ignore", "zone_needed")
   end
   site:await_ready(nodes[#nodes])
 end
@@ -56,8 +59,7 @@ local function remove(site, node)
   take_down(site, node)
   table.remove(site.members, position_of(site.members, node))
   site:forget(node, pick(site.members))
-  if #site.members > 1 then site:await_absence(site.members[1], { no_quorum = true, single_copies = true }) end
-  roll_out_size(site, site.members)
+  roll_out_lower_size(site)
 end
 
 local function rename(site, old, new)

@@ -109,8 +109,9 @@ function Site:stop_together(nodes)
   self:sleep(70000)
 end
 
-function Site:await_ready(node)
-  local code, text = self.phub(node, { "ready", "--wait", READY_SECONDS })
+--- Further arguments are options of `phub ready`.
+function Site:await_ready(node, ...)
+  local code, text = self.phub(node, { "ready", "--wait", READY_SECONDS, ... })
   if code ~= 0 then self:fail("phub ready fails at %s: %s", node.name, text) end
 end
 
