@@ -212,7 +212,13 @@ static void a_claim_gets_the_copy_of_another_owner_with_the_same_counter(void **
 /* The state takes longer than a claim waits before it asks again, or a probe before its verdict. */
 enum { STATE_BYTES = 1000000, NARROW_NS_PER_BYTE = 1400 };
 
-/* Node 2 has no copy. */
+static bool knows_the_pair(hs *w, void *arg) {
+  const sc *s = arg;
+  const ph_reg *reg = ph__register_find(w->n[2].hub, (ph_key){s->name, strlen(s->name)});
+  return reg && ph__highest_committed(reg);
+}
+
+/* Node 2 has no copy. It has heard of the commit, or it could not choose a source. */
 static sc *with_a_large_state(void) {
   static uint8_t value[STATE_BYTES] = {0xdb, 0, (STATE_BYTES - 5) >> 16,
                                        (STATE_BYTES - 5) >> 8 & 255, (STATE_BYTES - 5) & 255};
@@ -222,6 +228,7 @@ static sc *with_a_large_state(void) {
   ph_write write = {.state = {value, sizeof value}};
   assert_int_equal(x->handle.backend->write(&x->handle, &write), 0);
   assert_true(sc_commits(s, x, SC_PATIENCE_MS));
+  assert_true(sc_until(s, knows_the_pair, s, SC_PATIENCE_MS));
   sc_close(x);
   return s;
 }
