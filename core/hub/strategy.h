@@ -28,8 +28,6 @@ typedef struct ph_redundancy { /* how many nodes have a child */
    * answer. As long as not all nodes say the same, none may be. NULL: the one that is, or else the
    * first that the distribution names. */
   size_t (*master)(void *self, ph_hub *h, const ph_row *r, size_t n, const ph_nodeent *const *at);
-  /* `copies` never changes, so children that use process.save are older than the strategy. */
-  bool is_fixed;
 } ph_redundancy;
 
 typedef struct ph_migration { /* how a child gets to another node */

@@ -3,13 +3,15 @@
 local phub = require "phub"
 local testing = require "phub.testing"
 
-local function start_hub(config, factor)
+local function start_hub(config, replication)
   local counter = {}
   package.loaded.counter = counter
   function counter.start(first) return phub.gen_server.start_link(counter, first) end
   function counter.init(first)
-    if first == "saved" then return { n = phub.process.saved() or 0, saves = true } end
-    return { n = first or 0 }
+    if first ~= "saved" then return { n = first or 0 } end
+    local saved, err = phub.process.saved()
+    assert(not err, "no saved state")
+    return { n = saved or 0, saves = true }
   end
   function counter.handle_call(state, by)
     state.n = state.n + by
@@ -17,7 +19,9 @@ local function start_hub(config, factor)
     return state.n
   end
   config.hub_id = "h"
-  config.redundancy_strategy = factor and phub.strategy.redundancy.replication { replication_factor = factor }
+  config.redundancy_strategy = replication and phub.strategy.redundancy.replication(replication)
+  config.partition_tolerance_strategy = config.quorum and phub.strategy.partition_tolerance.static_quorum(config.quorum)
+  config.quorum = nil
   assert(phub.start_link(config))
 end
 
@@ -28,11 +32,11 @@ local function start_cluster(config)
   return cluster
 end
 
-local function roll(cluster, config, factor)
+local function roll(cluster, config, replication)
   for _, node in ipairs(cluster) do
     node:stop()
     node:start()
-    node:run(start_hub, config, factor)
+    node:run(start_hub, config, replication)
     cluster:sleep(5000)
   end
 end
@@ -100,40 +104,70 @@ end)
 
 describe("a change to replication", function()
   local SAVERS = 6
+  local CHILDREN = {
+    ["durable children"] = spec("s", { durable = true }),
+    ["children that use process.save"] = spec("s", { first = "saved" }),
+  }
 
-  local function start_children(child)
+  -- Adds 1 to each saver, and checks its sum and the instances of all children.
+  local function check_children(child, sum)
     for i = 1, SAVERS do
       child.id = "s" .. i
-      assert(phub.call("h", child, 7))
+      assert(assert(phub.call("h", child, 1)) == sum, child.id .. " has lost its state")
+      assert(#phub.get_pids("h", child.id) == 1, child.id .. " has replicas")
     end
     assert(phub.call("h", spec "plain", 0))
+    return #phub.get_pids("h", "plain")
   end
 
-  local function instances(id) return #phub.get_pids("h", id) end
-
-  local function play(child)
-    local cluster <close> = start_cluster {}
-    cluster[1]:run(start_children, child)
-    cluster:sleep(3000)
-    roll(cluster, {}, 2)
-    assert.is_true(count_warnings(cluster, "replication is suspended") > 0)
-    cluster[2]:kill()
-    cluster:sleep(60000)
+  local function restart_and_migrate(child)
     for i = 1, SAVERS do
-      assert.equal(8, cluster[1]:run(function() return assert(phub.call("h", "s" .. i, 1)) end))
-      assert.equal(1, cluster[1]:run(instances, "s" .. i))
+      child.id = "s" .. i
+      assert(phub.restart_child("h", child))
+      assert(phub.migrate_child("h", child.id, phub.node.self()))
     end
-    assert.equal(1, cluster[1]:run(instances, "plain"))
-    cluster[1]:run(function()
-      for i = 1, SAVERS do assert(phub.stop_child("h", "s" .. i)) end
-    end)
-    cluster:sleep(20000)
-    assert.equal(2, cluster[1]:run(instances, "plain"))
   end
 
-  it("waits while the hub has durable children", function() play(spec("s", { durable = true })) end)
+  local function play(child, config, replication)
+    local cluster <close> = start_cluster(config)
+    local sum = 0
+    local function plain_instances()
+      sum = sum + 1
+      return cluster[1]:run(check_children, child, sum)
+    end
+    assert.equal(1, plain_instances())
+    roll(cluster, config, replication)
+    assert.equal(2, plain_instances())
 
-  it("waits while the hub has children that use process.save", function()
-    play { start = { "counter", "start", { "saved" } } }
-  end)
+    cluster:add():run(start_hub, config, replication)
+    cluster:sleep(5000)
+    assert.equal(2, plain_instances())
+
+    cluster[2]:kill()
+    cluster:sleep(30000)
+    assert.equal(2, plain_instances())
+
+    cluster[1]:run(restart_and_migrate, child)
+    assert.equal(2, plain_instances())
+    assert.is_nil(cluster:log():find "no saved state")
+
+    -- The id of a stopped saver is like any other.
+    cluster[1]:run(function() assert(phub.stop_child("h", "s1", { awaitable = true }):await():format()) end)
+    assert.equal("incompatible_strategies", cluster[1]:run(function()
+      return select(2, phub.call("h", spec("s1", { durable = true }), 0)).code
+    end))
+    assert.equal(0, cluster[1]:run(function() return phub.call("h", spec "s1", 0) end))
+    cluster:sleep(5000)
+    assert.equal(2, cluster[1]:run(function() return #phub.get_pids("h", "s1") end))
+  end
+
+  for kind, child in pairs(CHILDREN) do
+    for _, model in ipairs { "active_active", "active_passive" } do
+      local replication = { replication_factor = 2, replication_model = model }
+      it(("gives %s replicas to all but %s"):format(model, kind), function() play(child, {}, replication) end)
+      it(("gives %s replicas to all but %s, under a quorum"):format(model, kind), function()
+        play(child, { quorum = { quorum_size = 2 } }, replication)
+      end)
+    end
+  end
 end)

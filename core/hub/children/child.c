@@ -396,7 +396,7 @@ void ph__children_mend(ph_hub *h) {
  * child ends. */
 static void given_up(ph_hub *h, ph_child *c) {
   ph__child_then(c, PH_THEN_OPEN);
-  bool may_have_mail = c->ran && h->placement.copies == 1 && !ph__partitioned(&h->self);
+  bool may_have_mail = c->ran && !ph__has_replicas(h, c->row) && !ph__partitioned(&h->self);
   const ph_move *m = ph__move_of(c);
   if (m && m->install_due)
     ph__child_failed(h, c); /* another node may accept the state */
@@ -652,7 +652,7 @@ static int end_for_good(ph_hub *h, ph_child *c, ph_proc *p, uint64_t cause) {
  * once. The senders must learn first that the instance has ended, or they would send that batch to
  * the instance again, and the next batch would overtake it. */
 static void announce_exit(ph_hub *h, ph_child *c) {
-  if (c->state != PH_CH_RUNNING || h->placement.copies == 1 || !ph__one_active(h)) return;
+  if (c->state != PH_CH_RUNNING || !ph__has_replicas(h, c->row) || !ph__one_active(h)) return;
   ph__fact_update(ph__own_fact(c), PH_FACT_STARTING, 0);
   ph__own_fact_changed(c);
 }

@@ -144,14 +144,15 @@ bool ph_child_is_durable(const ph_child *c) {
 
 /* A claim waits until no other node holds the child. With replicas, that need never happen.
  * A custom strategy can add them while the claim waits. */
-static bool cannot_claim(const ph_hub *h, const ph_saver *s) {
+static bool cannot_claim(const ph_child *c) {
+  const ph_saver *s = ph__saver_of(c);
   bool has_yet_to_open = is_closed(s) || s->handle.state == PH_HANDLE_OPENING;
-  return has_yet_to_open && !ph_hub_is_single(h);
+  return has_yet_to_open && ph__has_replicas(c->hub, c->row);
 }
 
 bool ph__reads_in_vain(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  return s && s->readers && cannot_claim(c->hub, s);
+  return s && s->readers && cannot_claim(c);
 }
 
 /* Only a handle that was fenced before it opened is opened again for the same instance. */
@@ -163,7 +164,7 @@ static bool has_lost_register(const ph_saver *s) {
 int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
   ph_hub *h = c->hub;
   ph_saver *s = ph__saver_of(c);
-  if (cannot_claim(h, s)) return PH_EINCOMPATIBLE;
+  if (cannot_claim(c)) return PH_EINCOMPATIBLE;
   if (is_closed(s) && open_register(h, c)) return PH_ENOMEM;
   s = ph__saver_of(c);
   s->only_holds = false;
@@ -372,7 +373,7 @@ static bool needs_handle(const ph_child *c) {
   bool may_never_run = (c->state == PH_CH_STARTING || c->state == PH_CH_BACKOFF) &&
                        !ph__move_of(c) && !c->hub->cfg.database;
   return (c->state == PH_CH_RUNNING || may_never_run) && c->hub->directory->has_value(c->row) &&
-         !ph__is_over(c) && ph_hub_is_single(c->hub);
+         !ph__is_over(c) && !ph__has_replicas(c->hub, c->row);
 }
 
 /* The next instance of a move may read the saved state as it starts, and cannot take a held row. */

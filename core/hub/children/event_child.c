@@ -82,7 +82,7 @@ static const ph_nodeent *target(const ph_child *c) {
   if (m && m->peer) return m->peer;
   if (c->extra && c->extra->taken_by) return c->extra->taken_by;
   size_t n = ph__homes(c->hub, c->row, &at);
-  if (c->hub->placement.copies == 1) return n && at[0] != &c->hub->self ? at[0]->node : NULL;
+  if (!ph__has_replicas(c->hub, c->row)) return n && at[0] != &c->hub->self ? at[0]->node : NULL;
   for (size_t i = 0; i < n; i++)
     if (!ph__fact_find(c->row, at[i])) return at[i]->node;
   return NULL;

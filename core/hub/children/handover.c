@@ -60,7 +60,7 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
 
 bool ph__is_standby(const ph_child *c) {
   if (ph__is_secret(c)) return ph__move_of(c)->from_standby;
-  if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
+  if (!ph__has_replicas(c->hub, c->row)) return ph__has_only_stood_by(c);
   return ph__one_active(c->hub) && !ph__own_fact(c)->role;
 }
 

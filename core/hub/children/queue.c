@@ -111,7 +111,7 @@ bool ph__children_slice(ph_hub *h) {
      * not read goes back before it ends. */
     if (ph__copy_full(h, c->row) && !keeps_state(c) && !PH_BROKEN(HOLDER)) {
       ph__note(h, "a start that was queued meets another holder", c->row);
-      bool has_mail = c->ran && h->placement.copies == 1;
+      bool has_mail = c->ran && !ph__has_replicas(h, c->row);
       has_mail ? ph__child_defers(c) : ph__child_stop(h, c);
       continue;
     }

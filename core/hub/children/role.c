@@ -170,7 +170,7 @@ void ph__role_mark_standby(ph_child *c) {
 }
 
 bool ph__is_surplus(const ph_child *c) {
-  return c->hub->placement.copies == 1 && ph__has_only_stood_by(c);
+  return !ph__has_replicas(c->hub, c->row) && ph__has_only_stood_by(c);
 }
 
 bool ph__delays_replica(const ph_child *c) {
@@ -191,7 +191,7 @@ static bool has_worked(const ph_hub *h, const ph_fact *f) {
   const ph_move *m = ph__move_of(c);
   bool is_moving = (f->state == PH_FACT_STOPPING && m) || ph__holds_only_state(m);
   if (f->state != PH_FACT_RUNNING && !is_moving) return false;
-  return h->placement.copies == 1 ? !ph__has_only_stood_by(c) : !f->row->facts->next;
+  return !ph__has_replicas(h, f->row) ? !ph__has_only_stood_by(c) : !f->row->facts->next;
 }
 
 /* The others hear of it before they agree on the view and start further instances. A hub that lacks
@@ -228,7 +228,7 @@ static void claim(ph_hub *h, ph_row *r) {
 
 /* True if another replica is active too, as after a partition. */
 static bool has_running_rival(const ph_hub *h, const ph_row *r) {
-  for (const ph_fact *f = h->placement.copies > 1 ? r->facts : NULL; f; f = f->next)
+  for (const ph_fact *f = ph__has_replicas(h, r) ? r->facts : NULL; f; f = f->next)
     if (f->role && can_act(f, ph__own_fact(r->child))) return true;
   return false;
 }
@@ -297,7 +297,7 @@ static bool is_left_behind(ph_hub *h, const ph_msg *m) {
  * they send later does not overtake it. */
 static void mail_goes_ahead(ph_hub *h, const ph_row *r) {
   const ph_fact *next = NULL;
-  for (const ph_fact *f = h->placement.copies > 1 ? r->facts : NULL; f; f = f->next) {
+  for (const ph_fact *f = ph__has_replicas(h, r) ? r->facts : NULL; f; f = f->next) {
     if (f->role && f->owner == &h->self) return;
     if (f->role == PH_CLAIMS && can_act(f, NULL)) next = f;
   }
@@ -330,7 +330,7 @@ void ph__role_look(ph_hub *h, ph_row *r) {
     /* A role can be left from an earlier strategy. This instance is no standby beside it. */
     if (s->signals(self, true) || other_is_active(r, ph__own_fact(c))) tell(h, r, true);
   } else if (c->state != PH_CH_HOLDING && h->view.agreed &&
-             (h->placement.copies > 1 || !r->facts->next)) { /* else all but one end first */
+             (ph__has_replicas(h, r) || !r->facts->next)) { /* else all but one end first */
     const ph_fact *own = ph__own_fact(c);
     const ph_fact *to_be = choose(h, r, NULL);
     if (to_be != own) {

@@ -383,7 +383,7 @@ void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *ov
   }
   if (over && served) ph__need_served(h, r->id, r->id_len);
   if (over) look_again(h, r->id, r->id_len, over, start);
-  bool several = h->placement.copies > 1 && ph__one_active(h);
+  bool several = ph__has_replicas(h, r) && ph__one_active(h);
   bool back = !over && (several || ph__moves_on(c));
   if (back) ph__mail_back(h, c, false);
   if (ph__alone(h)) return;
@@ -410,8 +410,8 @@ static ph_member *sender(ph_hub *h, const ph_msg *m) {
 
 /* One that leaves may have gone when an instance fails, which this node has yet to hear. So what it
  * has sent waits here, and goes ahead to the next active instance (role.c). */
-static bool may_be_gone(const ph_hub *h, const ph_member *m) {
-  return m->leaving && h->placement.copies > 1 && ph__one_active(h);
+static bool may_be_gone(const ph_hub *h, const ph_row *r, const ph_member *m) {
+  return m->leaving && ph__has_replicas(h, r) && ph__one_active(h);
 }
 
 /* Has the child left this node? Another one has it, or is about to. */
@@ -439,7 +439,7 @@ bool ph__mail_late(ph_hub *h, uint64_t serial, ph_msg *m) {
   }
   x->back |= row && has_left(h, row);
   ph_member *to = x->back ? sender(h, m) : NULL;
-  if (to && !may_be_gone(h, to)) {
+  if (to && !may_be_gone(h, row, to)) {
     ph__mail_send(h, to, x->id, x->id_len, &(ph_mail){.m = m, .start = x->start});
     ph__flush(h); /* before the news that another instance acts */
   } else if (mail_in(h, x->id, x->id_len, m, x->start))
@@ -497,7 +497,7 @@ bool ph__mail_back(ph_hub *h, const ph_child *c, bool others) {
   if (!p) return false;
   PH_EACH_SAFE(ph_mail, x, &p->mail, route.list) {
     ph_member *to = sender(h, x->m);
-    if (!to || (failed && may_be_gone(h, to))) continue;
+    if (!to || (failed && may_be_gone(h, r, to))) continue;
     ph_list_remove(&x->route.list);
     if (others && is_old(h, x->m)) {
       ph__note(h, "mail from before a cut is dropped", r);

@@ -388,7 +388,7 @@ static bool reports_move(const ph_row *r, const ph_member *from, uint8_t state) 
 
 /* A move does not wait for a late observer, so the observer waits instead. */
 int ph__route_report(ph_hub *h, const ph_row *r, const ph_member *from, uint8_t state) {
-  bool may_be_overtaken = ph__observes(h) && h->placement.copies == 1 && r->live;
+  bool may_be_overtaken = ph__observes(h) && !ph__has_replicas(h, r) && r->live;
   return may_be_overtaken && reports_move(r, from, state) ? ph__pending_await_returns(h, r) : 0;
 }
 

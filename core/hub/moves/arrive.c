@@ -122,7 +122,8 @@ static bool was_active(const ph_move *m) {
   const ph_fact *f = from ? ph__fact_find(m->child->row, from) : NULL;
   if (f && f->role) return true;
   if (m->from_standby) return false;
-  if (m->hub->placement.copies == 1 || !ph__one_active(m->hub) || m->kind == PH_MV_RESTORE)
+  if (!ph__has_replicas(m->hub, m->child->row) || !ph__one_active(m->hub) ||
+      m->kind == PH_MV_RESTORE)
     return false;
   /* The only instance has no role if its move began before the hub had replicas. */
   for (const ph_fact *x = m->child->row->facts; x; x = x->next)
@@ -258,7 +259,7 @@ void ph__arrival_look(ph_hub *h, ph_move *m) {
 
 /* Its old place has gone. Is it to run here? */
 static bool belongs_here(ph_hub *h, const ph_row *r) {
-  if (h->placement.copies > 1) return ph__copy_fits(h, r);
+  if (ph__has_replicas(h, r)) return ph__copy_fits(h, r);
   return !r->facts->next && ph__home_of(h, r) == &h->self;
 }
 
@@ -270,7 +271,8 @@ static bool has_active_instance(const ph_row *r) {
 
 /* A node leaves without COMMIT if this one is stalled. */
 static void log_unused_state(const ph_move *m) {
-  bool was_needed = m->from_active || (m->hub->placement.copies == 1 && !m->from_standby);
+  bool was_needed =
+      m->from_active || (!ph__has_replicas(m->hub, m->child->row) && !m->from_standby);
   if (m->from_leaver && was_needed)
     ph__state_lost(m->hub, m->child,
                    "its old node has left, and this node is not the successor any more");
@@ -299,7 +301,7 @@ bool ph__arrival_decides(ph_hub *h, ph_row *r) {
     ph__child_stop(h, r->child);
     return true;
   }
-  if (!ph__may_begin(h, false) || (h->placement.copies == 1 && !ph__permitted(h, r)))
+  if (!ph__may_begin(h, false) || (!ph__has_replicas(h, r) && !ph__permitted(h, r)))
     return true; /* looked at again later */
   ph__note(h, "a child on its way runs, as its old place has gone", r);
   bool inherits_role = m->from_active && !has_active_instance(r);
@@ -307,7 +309,7 @@ bool ph__arrival_decides(ph_hub *h, ph_row *r) {
     ph__own_fact(r->child)->role = PH_CLAIMS;
   else if (m->from_standby)
     ph__role_mark_standby(r->child);
-  else if (h->placement.copies > 1)
+  else if (ph__has_replicas(h, r))
     log_unused_state(m);
   ph__move_turns_local(m, m->step);
   ph__child_tell(r->child);

@@ -131,7 +131,7 @@ static bool with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how 
 void ph__move_with_state(ph_hub *h, ph_child *c, const ph_move_how *how) {
   if (!ph__is_only_holder(c) || ph__is_new_successor(c)) return;
   ph_member *to = ph__destination(h, c), *next = to ? NULL : ph__move_goal(h, c);
-  bool several = h->placement.copies > 1; /* the others work meanwhile */
+  bool several = ph__has_replicas(h, c->row); /* the others work meanwhile */
   if (!to && !next && ph__is_active_replica(c)) ph__state_lost(h, c, "no other node can have it");
   if (next)
     ph__merge_with_state(h, c, next, how);
@@ -316,8 +316,8 @@ static void captured(ph_hub *h, ph_move *m) {
 
 /* Only its state is left here. */
 static void state_goes_on(ph_hub *h, ph_move *m) {
-  const ph_member *next =
-      h->placement.copies == 1 ? ph__running_rival(m->child) : ph__successor(h, m->child);
+  const ph_member *next = !ph__has_replicas(h, m->child->row) ? ph__running_rival(m->child)
+                                                              : ph__successor(h, m->child);
   const ph_member *to = next ? next : ph__destination(h, m->child);
   if (!to && ph__has_starting_successor(m)) {
     ph__move_rests(m);
@@ -519,7 +519,7 @@ static bool tries_again(ph_hub *h, ph_move *m) {
     if (was_busy || !ph__move_waits(h, m->child)) begin(h, m);
     return true;
   }
-  if (!home) return h->placement.copies == 1 ? !h->self.leaving : ph__is_merge(m) && waits;
+  if (!home) return !ph__has_replicas(h, c->row) ? !h->self.leaving : ph__is_merge(m) && waits;
   if (ph__is_merge(m)) return waits;
   if (!ph__has_other_holder(c) && (!ph__is_only_holder(c) || (waits && home->node == m->peer)))
     return true;

@@ -5,7 +5,7 @@
 /* A leaver does not wait for a stalled old place, which reads TAKEN before it acts again. */
 bool ph__is_only_holder(const ph_child *c) {
   const ph_hub *h = c->hub;
-  for (const ph_fact *f = h->placement.copies == 1 ? c->row->facts : NULL; f; f = f->next) {
+  for (const ph_fact *f = !ph__has_replicas(h, c->row) ? c->row->facts : NULL; f; f = f->next) {
     bool has_gone = h->self.leaving && f->state == PH_FACT_STOPPING && ph__is_silent(f->owner);
     if (f->owner != &h->self && !has_gone) return false;
   }
@@ -14,12 +14,12 @@ bool ph__is_only_holder(const ph_child *c) {
 
 /* The node that is to have this instance, which may be this one; NULL: there is none. */
 ph_member *ph__destination(ph_hub *h, const ph_child *c) {
-  if (h->placement.copies == 1) return ph__home_of(h, c->row);
+  if (!ph__has_replicas(h, c->row)) return ph__home_of(h, c->row);
   return ph__copy_goes(h, c->row) ? ph__copy_target(h, c->row) : &h->self;
 }
 
 bool ph__is_active_replica(const ph_child *c) {
-  return c->hub->placement.copies > 1 && ph__own_fact(c)->role;
+  return ph__has_replicas(c->hub, c->row) && ph__own_fact(c)->role;
 }
 
 /* The active one of several instances ends, and its state goes to the one that is active next. If
@@ -72,7 +72,7 @@ bool ph__is_new_successor(const ph_child *c) {
 /* Returns another node that also runs this unreplicated child after a partition, or NULL. */
 ph_member *ph__running_rival(const ph_child *c) {
   const ph_hub *h = c->hub;
-  for (const ph_fact *f = h->placement.copies == 1 ? c->row->facts : NULL; f; f = f->next) {
+  for (const ph_fact *f = !ph__has_replicas(h, c->row) ? c->row->facts : NULL; f; f = f->next) {
     bool runs_elsewhere = f->state == PH_FACT_RUNNING && f->owner != &h->self;
     if (runs_elsewhere && ph_number_eq(f->num, ph__child_num(c))) return f->owner;
   }
@@ -89,7 +89,7 @@ bool ph__is_peer_destination(ph_hub *h, const ph_move *m) {
 bool ph__has_other_successor(ph_hub *h, const ph_move *m) {
   const ph_member *to = ph__is_merge(m) && !m->insists ? ph__move_peer(m) : NULL;
   const ph_fact *f = ph__is_silent(to) ? ph__fact_find(m->child->row, to) : NULL;
-  return f && !f->role && h->placement.copies > 1 && ph__successor(h, m->child) != to;
+  return f && !f->role && ph__has_replicas(h, m->child->row) && ph__successor(h, m->child) != to;
 }
 
 /* Its new place is silent, and the child or its state can go to another one. */
@@ -117,7 +117,7 @@ bool ph__can_merge_again(ph_hub *h, const ph_move *m) {
   const ph_child *c = m->child;
   const ph_member *to = ph__is_merge(m) && !h->self.leaving ? ph__move_peer(m) : NULL;
   if (!to) return false;
-  if (h->placement.copies == 1) return to == ph__other_stays(h, c->row);
+  if (!ph__has_replicas(h, c->row)) return to == ph__other_stays(h, c->row);
   const ph_fact *f = ph__fact_find(c->row, to);
   if (!f || f->state != PH_FACT_RUNNING || to->leaving || ph__left_out(to)) return false;
   for (const ph_fact *x = f->role ? NULL : c->row->facts; x; x = x->next)
@@ -128,6 +128,6 @@ bool ph__can_merge_again(ph_hub *h, const ph_move *m) {
 /* True if a leaving node may yet find a place for this state. Other replicas make up for a standby.
  */
 bool ph__can_await_destination(ph_hub *h, const ph_child *c) {
-  bool is_only_state = h->placement.copies == 1 || ph__is_active_replica(c);
+  bool is_only_state = !ph__has_replicas(h, c->row) || ph__is_active_replica(c);
   return is_only_state && ph__leave_left(h) && !ph__ends_homeless(h, c->row);
 }

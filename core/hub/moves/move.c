@@ -69,7 +69,7 @@ static bool may_go(const ph_hub *h) {
 }
 
 void ph__move(ph_hub *h, ph_child *c) {
-  if (h->placement.copies == 1 && !may_go(h)) {
+  if (!ph__has_replicas(h, c->row) && !may_go(h)) {
     if (c->state == PH_CH_HOLDING) ph__move_cancel(h, c);
     return;
   }
@@ -85,7 +85,7 @@ void ph__move(ph_hub *h, ph_child *c) {
     if (h->self.leaving) ph__child_hurry(h, c);
     return;
   case PH_CH_FAILED: /* its requester decides, or waits for the node that takes its place */
-    if (h->placement.copies > 1) ph__child_stop(h, c);
+    if (ph__has_replicas(h, c->row)) ph__child_stop(h, c);
     return;
   case PH_CH_ASLEEP:
     ph__move_cold(h, c);
@@ -100,7 +100,7 @@ void ph__move(ph_hub *h, ph_child *c) {
       ph__child_stop(h, c);
     return;
   case PH_CH_RUNNING:
-    if (h->placement.copies == 1) ph__note(h, "a running child is to move", c->row);
+    if (!ph__has_replicas(h, c->row)) ph__note(h, "a running child is to move", c->row);
     if (ph__move_waits(h, c)) return;
     if (c->spec->durable) {
       if (ph__awaits_catch_up(h, c->row) || ph__durable_delays_move(h, c->row)) return;
@@ -140,14 +140,14 @@ static void steps_run(ph_hub *h) {
 /* Is it to run here after all? */
 static bool stays(ph_hub *h, const ph_row *r) {
   if (ph__is_over(r->child)) return false;
-  if (h->placement.copies > 1) return !ph__copy_goes(h, r);
+  if (ph__has_replicas(h, r)) return !ph__copy_goes(h, r);
   return !(ph__next_home(h, r) && may_go(h)) && !ph__ends_homeless(h, r);
 }
 
 /* No message by id can be on its way here any more. false: the view is not agreed on. */
 static bool goes(ph_hub *h, ph_child *c) {
   ph_move *m = ph__move_of(c);
-  bool merges = h->placement.copies == 1 && ph__other_stays(h, c->row);
+  bool merges = !ph__has_replicas(h, c->row) && ph__other_stays(h, c->row);
   if (h->children.end && ph__is_last(h)) {
     ph__child_stop(h, c);
     return true;
@@ -171,7 +171,8 @@ static bool may_stay(ph_hub *h, const ph_child *c) {
   const ph_move *m = ph__move_of(c);
   bool merges_elsewhere = m && m->kind == PH_MV_MERGE && m->peer != h->self.node;
   if (!c->proc || ph__is_over(c) || merges_elsewhere) return false;
-  return h->placement.copies > 1 || (!ph__other_stays(h, c->row) && !ph__ends_homeless(h, c->row));
+  return ph__has_replicas(h, c->row) ||
+         (!ph__other_stays(h, c->row) && !ph__ends_homeless(h, c->row));
 }
 
 static void go_on(ph_hub *h, ph_fence *after) {

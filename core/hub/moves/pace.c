@@ -45,7 +45,7 @@ bool ph__batch_admits(ph_hub *h, ph_child *c) {
   ph_batches *b = &h->moves.batches;
   ph_row *r = c->row;
   size_t bytes = state_size(h, c);
-  if (!bytes || !r->live || r->live->batch == b->number || h->placement.copies > 1) return true;
+  if (!bytes || !r->live || r->live->batch == b->number || ph__has_replicas(h, r)) return true;
   const ph_member *home = r->passes ? ph__home_of(h, r) : NULL;
   if (home && ph__pinned(r, home)) return true;
   if (ph__batch_is_full(h)) {

@@ -116,7 +116,7 @@ static size_t put(ph_member *m, size_t to, size_t n, size_t max, ph_member **out
 static bool needs(ph_hub *h, const ph_row *r) {
   const ph_distribution *d = ph__distribution(h);
   if (!r->live || find(h, r)) return false;
-  return !d->sticky || d->on_join || holders(h, r) < ph_hub_instances(h);
+  return !d->sticky || d->on_join || holders(h, r) < ph__instances_of(h, r);
 }
 
 static void add(ph_ask *asks, size_t *n, const ph_row *r) {
@@ -207,7 +207,7 @@ static void ask(ph_hub *h, const ph_row *r) {
 
 /* Has it come here since this hub last looked at all children? */
 static bool is_fresh(const ph_hub *h, const ph_row *r) {
-  const ph_child *c = h->placement.copies == 1 && r->live ? r->child : NULL;
+  const ph_child *c = !ph__has_replicas(h, r) && r->live ? r->child : NULL;
   return c && c->fresh && !h->placement.reserve.is_asked && holds(h, ph__own_fact(c));
 }
 
@@ -250,7 +250,7 @@ static bool must_pass_state_on(const ph_hub *h, const ph_row *r) {
 
 size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
   const ph_distribution *d = ph__distribution(h);
-  size_t n = 0, had = 0, copies = ph_hub_instances(h);
+  size_t n = 0, had = 0, copies = ph__instances_of(h, r);
   (void)self;
   if (!ph__ring_ready(h) || h->placement.ring.node_count == 0 || max == 0) return 0;
   bool stay = d->sticky && r->facts;

@@ -9,30 +9,30 @@
 
 #include "hub/internal.h"
 
-/* A saved state has one writer. Such children can stem from the time before the present strategy.
- * All members know them, and so come to the same result. */
-bool ph__must_stay_single(const ph_hub *h) {
-  const size_t *savers = h->registry.savers;
-  return savers[PH_IS_DURABLE] > 0 || (savers[PH_SAVES_ITSELF] > 0 && ph__redundancy(h)->is_fixed);
+void ph__copies_ask(ph_hub *h) {
+  h->placement.asking = true;
+  h->placement.copies = ph__redundancy(h)->copies(ph__self(h, PH_REDUNDANCY));
+  h->placement.asking = false;
 }
 
-void ph__copies_ask(ph_hub *h) {
-  ph_placement *p = &h->placement;
-  p->asking = true;
-  size_t wanted = ph__redundancy(h)->copies(ph__self(h, PH_REDUNDANCY));
-  p->asking = false;
-  bool is_suspended = wanted > 1 && ph__must_stay_single(h);
-  if (is_suspended && !p->suspends_replication)
-    ph_logf(h->env, PH_LOG_WARN,
-            "hub %s: replication is suspended: each child has one instance for as long as the hub "
-            "has children that save their state",
-            h->id);
-  p->suspends_replication = is_suspended;
-  p->copies = is_suspended ? 1 : wanted;
+/* Only what all members learn counts, so that they come to the same result. */
+static bool saves_state(const ph_row *r) {
+  for (const ph_intent *in = r->live; in; in = in->next)
+    if (in->spec->durable) return true;
+  return ph__has_claims(r) || r->format_1;
+}
+
+bool ph__has_replicas(const ph_hub *h, const ph_row *r) {
+  return h->placement.copies > 1 && !(r && saves_state(r));
+}
+
+size_t ph__instances_of(ph_hub *h, const ph_row *r) {
+  size_t n = ph_hub_instances(h);
+  return n > 1 && saves_state(r) ? 1 : n;
 }
 
 size_t ph__homes(ph_hub *h, const ph_row *r, ph_member *const **out) {
-  size_t n = ph_hub_instances(h);
+  size_t n = ph__instances_of(h, r);
   *out = h->placement.homes;
   return n ? ph__homes_of(h, r, n, h->placement.homes) : 0;
 }
@@ -66,12 +66,12 @@ static size_t holders(const ph_row *r) {
 }
 
 bool ph__copy_lacks(ph_hub *h, const ph_row *r) {
-  return holders(r) < ph_hub_instances(h);
+  return holders(r) < ph__instances_of(h, r);
 }
 
 bool ph__copy_full(ph_hub *h, const ph_row *r) {
-  if (h->placement.copies == 1) return r->facts->next != NULL;
-  return holders(r) > ph_hub_instances(h);
+  if (!ph__has_replicas(h, r)) return r->facts->next != NULL;
+  return holders(r) > ph__instances_of(h, r);
 }
 
 /* Those of an earlier start end first. */

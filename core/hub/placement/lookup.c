@@ -86,7 +86,7 @@ bool ph__one_active(const ph_hub *h) {
 /* Where one of several instances is active, messages wait for it: it may get the state of the last
  * one. */
 ph_pid ph__row_reader(ph_hub *h, const ph_row *r) {
-  if (h->placement.copies == 1) return only_reader(r);
+  if (!ph__has_replicas(h, r)) return only_reader(r);
   for (const ph_fact *f = r->facts; f; f = f->next)
     if (f->role == PH_ACTS && runs(f)) return ph_pid_make(f->owner->node->index, f->serial);
   return ph__one_active(h) ? 0 : ph_row_pid(h, r);

@@ -24,8 +24,7 @@ typedef struct ph_placement {
                                  where it belongs, and what the distribution strategy has said */
   ph_member **by_age;         /* the nodes of the ring, first the one whose hub has run longest */
   bool spares_drained; /* some members are not drained, so the drained ones are not in the ring */
-  size_t copies;       /* instances that each child is to have; SIZE_MAX: one on each node */
-  bool suspends_replication; /* `copies` is 1 only because of ph__must_stay_single */
+  size_t copies; /* the replication factor; SIZE_MAX: the cluster's size. See ph__has_replicas. */
 
   ph_reserve reserve;
   ph_newcomers newcomers;
@@ -81,8 +80,11 @@ void ph__answers_free(ph_hub *h);
 bool ph__answers_look(ph_hub *h);
 
 /* ---- copies.c */
-void ph__copies_ask(ph_hub *h);             /* how many there are to be */
-bool ph__must_stay_single(const ph_hub *h); /* True if children save, whatever the factor. */
+void ph__copies_ask(ph_hub *h); /* how many there are to be */
+/* True if the replication factor is above 1, and applies to this child. A saved state has one
+ * writer, so it does not apply to a child that is durable or has saved. r may be NULL. */
+bool ph__has_replicas(const ph_hub *h, const ph_row *r);
+size_t ph__instances_of(ph_hub *h, const ph_row *r); /* how many the child is to have now */
 /* The nodes where the child belongs, in the strategy's order: as many as there are to be instances,
  * or nodes. The array is good until the next call. */
 size_t ph__homes(ph_hub *h, const ph_row *r, ph_member *const **out);

@@ -74,7 +74,7 @@ static void belongs_here(ph_hub *h, ph_child *c) {
 static void held_here(ph_hub *h, ph_row *r) {
   ph_child *c = r->child;
   if (!h->view.agreed || c->state == PH_CH_COMMITTING || ph__is_ending(c)) return;
-  ph_member *other = h->placement.copies == 1 ? ph__other_stays(h, r) : NULL;
+  ph_member *other = !ph__has_replicas(h, r) ? ph__other_stays(h, r) : NULL;
   /* One that waits gives way, unless its move has a state to pass on. */
   bool waits = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP ||
                (c->state == PH_CH_QUEUED && ph__waits_for_state(c));
@@ -84,7 +84,7 @@ static void held_here(ph_hub *h, ph_row *r) {
     if (c->state == PH_CH_HOLDING && !h->children.end) ph__move_cancel(h, c);
     return;
   }
-  if (h->placement.copies > 1) {
+  if (ph__has_replicas(h, r)) {
     if (ph__copy_goes(h, r))
       ph__move(h, c);
     else
@@ -142,13 +142,21 @@ static void start_somewhere(ph_hub *h, ph_row *r) {
     ph__permit_give(h, r, holder);
 }
 
+/* Only its claims show that a child uses process.save, and so must have no replica. */
+static void start_replica(ph_hub *h, ph_row *r) {
+  if (ph__has_all_claims(h))
+    start(h, r, false);
+  else
+    h->reconcile.look_from = 0; /* look_for_lacks comes back to it */
+}
+
 /* No child is here. */
 static void look_for_start(ph_hub *h, ph_row *r, const ph_permit *p) {
   if (!r->live || !ph__may_begin(h, p ? p->fresh : r->live->fresh)) return;
   if (ph__is_being_removed(h, r)) return;
-  if (h->placement.copies > 1) {
+  if (ph__has_replicas(h, r)) {
     if (ph__copy_due(h, r))
-      start(h, r, false);
+      start_replica(h, r);
     else if (!r->facts && !ph__home_of(h, r) && ph__arbiter_of(h, r->hash) == &h->self)
       ph__report_lacking(h, r);
   } else if (!r->facts || PH_BROKEN(HOLDER)) {
@@ -181,27 +189,8 @@ static void check_pass(ph_hub *h, ph_row *r) {
     (void)!ph__own_pin(h, r, 0); /* takes no memory */
 }
 
-static ph_saving saving_of(const ph_row *r) {
-  if (!r->live) return PH_SAVES_NOTHING;
-  if (r->live->spec->durable) return PH_IS_DURABLE;
-  return r->reg && ph__has_claims(r) ? PH_SAVES_ITSELF : PH_SAVES_NOTHING;
-}
-
-/* The first child that saves suspends replication, and the end of the last one resumes it. */
-static void count_saver(ph_hub *h, ph_row *r) {
-  const ph_placement *p = &h->placement;
-  ph_saving saving = saving_of(r);
-  if (saving == r->saving) return;
-  if (r->saving) h->registry.savers[r->saving]--;
-  r->saving = (uint8_t)saving;
-  if (r->saving) h->registry.savers[r->saving]++;
-  bool wants_several = p->copies > 1 || p->suspends_replication;
-  if (wants_several && p->suspends_replication != ph__must_stay_single(h)) ph_hub_ask_again(h);
-}
-
 static void look(ph_hub *h, ph_row *r) {
   if (PH_CHECKED) ph__check_row(h, r);
-  count_saver(h, r);
   if (r->child) ph__saved_look(h, r->child);
   ph__unattended_look(h, r);
   ph__batch_look(h, r);
@@ -331,7 +320,8 @@ bool ph__place_slice(ph_hub *h) {
   if (has_room_for_deferred(h)) h->reconcile.all_due = true;
   if (h->reconcile.all_due && h->view.agreed) look_at_all(h);
   if (h->reconcile.undecided && mark_undecided(h)) more = true;
-  if (h->placement.copies > 1 && h->view.agreed && look_for_lacks(h)) more = true;
+  bool may_add_replicas = h->placement.copies > 1 && h->view.agreed && ph__has_all_claims(h);
+  if (may_add_replicas && look_for_lacks(h)) more = true;
   look_at_dirty(h);
   if (scan(h) || (h->view.agreed && has_room_for_deferred(h))) more = true;
   if (h->placement.newcomers.sharing == PH_SHARING_ON && !more && is_idle(h))

@@ -216,10 +216,6 @@ _Static_assert(PH_MAX_ID < 1 << 11 && PH_FACT_ARRIVING < 1 << 3 && PH_POOL_ITEMS
                "ph_spot's bits");
 _Static_assert(offsetof(ph_spot, id) + 13 == PH_SPOT_LEAST, "an id of 12 bytes fits");
 
-/* Most rows have one intent, without a tag, and one fact: there is room for these in the row. */
-/* Whether a live child has a saved state, as of the last look at its row. */
-typedef enum ph_saving { PH_SAVES_NOTHING, PH_SAVES_ITSELF, PH_IS_DURABLE, PH_SAVINGS } ph_saving;
-
 /* What the holder of a child has told this node as it joined: see children/testimony.c. */
 typedef enum ph_testimony {
   PH_NO_TESTIMONY,
@@ -227,6 +223,7 @@ typedef enum ph_testimony {
   PH_FAILS_ELSEWHERE
 } ph_testimony;
 
+/* Most rows have one intent, without a tag, and one fact: there is room for these in the row. */
 struct ph_row {
   /* What lists need comes first, in one cache line. */
   uint64_t hash; /* ph_ring_hash(id) */
@@ -238,7 +235,6 @@ struct ph_row {
   bool dirty, is_urgent; /* see ph_registry.dirty */
   bool first_intent_used, first_fact_used;
   uint8_t permits;       /* how many of hub->permits.all are about it */
-  uint8_t saving;        /* ph_saving */
   uint8_t worked_on : 6; /* see PH_DEPARTED_NAMES; 0: no name */
   uint8_t testimony : 2; /* ph_testimony */
   ph_list undecided;     /* in hub->registry.undecided */
@@ -296,7 +292,6 @@ typedef struct ph_registry {
   ph_member **owners;           /* by node index: good for nodes that have facts */
   uint32_t owner_cap;
   size_t live_count;
-  size_t savers[PH_SAVINGS];   /* rows by ph_row.saving, but for those that save nothing */
   ph_list buckets[PH_BUCKETS]; /* ph_row.bucket: all rows, by their hash */
   uint64_t digest[PH_BUCKETS], top;
   uint8_t filling[PH_BUCKETS / 8]; /* buckets that were empty when a round of synchronisation

@@ -228,7 +228,7 @@ void ph__report_lacking(ph_hub *h, const ph_row *r) {
                  .id = r->id,
                  .id_len = r->id_len,
                  .code = err ? err : PH_ENOMODULE,
-                 .failed = h->placement.copies == 1};
+                 .failed = !ph__has_replicas(h, r)};
   const ph_bytes *why = err == PH_EPLACEMENT ? ph__refused_for(h, r) : NULL;
   if (why) {
     a.reason = why->data;

@@ -335,8 +335,9 @@ static bool has_met_child(const ph_op *op, const ph_req *q) {
 /* Without memory for the list, the result names one instance. */
 static void list_replicas(ph_hub *h, ph_req *q) {
   const ph_row *r = ph_hub_find(h, q->id, q->id_len);
+  if (!r || !ph__has_replicas(h, r)) return;
   ph_pid pid;
-  for (size_t i = 0; r && ph_row_instance(h, r, i, &pid, NULL); i++) {
+  for (size_t i = 0; ph_row_instance(h, r, i, &pid, NULL); i++) {
     if (!ph__instance_ran(h, q, h->sys->nodes[ph_id_node(pid)], pid)) continue;
     ph__instances_free(h->env, q);
     return;
@@ -352,7 +353,7 @@ static void count_existing_as_started(ph_op *op) {
     q->err = 0;
     q->node = q->pid ? h->sys->nodes[ph_id_node(q->pid)] : NULL;
     ph__instances_free(h->env, q);
-    if (h->placement.copies > 1) list_replicas(h, q);
+    list_replicas(h, q);
   }
 }
 

@@ -50,7 +50,7 @@ static void detach(ph_hub *h, ph_req *q) {
 
 /* Only the result of a successful start of replicas lists the instances that have run. */
 static void drop_reported_runs(const ph_hub *h, ph_req *q, ph_op_status status) {
-  if (q->op->kind != PH_OP_START || (status == PH_ROW_DONE && h->placement.copies > 1)) return;
+  if (q->op->kind != PH_OP_START || (status == PH_ROW_DONE && ph__has_replicas(h, q->row))) return;
   const ph_instance *p = q->instances;
   while (p && !p->pid) p = p->next;
   if (p) ph__instances_free(h->env, q);

@@ -70,7 +70,7 @@ void ph__restart_here(ph_hub *h, ph_child *c, ph_restart_manner manner) {
  * A replica restarts as a standby, so the active replica hands its state to another node.
  * Two active replicas merge first. */
 static ph_member *successor(ph_hub *h, const ph_child *c) {
-  if (h->placement.copies == 1 || !ph__own_fact(c)->role) return &h->self;
+  if (!ph__has_replicas(h, c->row) || !ph__own_fact(c)->role) return &h->self;
   for (const ph_fact *f = c->row->facts; f; f = f->next)
     if (f->owner != &h->self && f->role) return NULL;
   ph_member *const *home;
@@ -85,10 +85,10 @@ bool ph__restart_outdated(ph_hub *h, ph_child *c) {
   const ph_intent *in = c->row->live;
   if (!in || c->spec == in->spec || in->proposed) return false;
   bool is_taken_care_of =
-      h->placement.copies > 1 ? !in->is_late : c->row->facts && c->row->facts->next;
+      ph__has_replicas(h, c->row) ? !in->is_late : c->row->facts && c->row->facts->next;
   if (is_taken_care_of || ph__spec_hash(c->spec) == ph__spec_hash(in->spec)) return false;
   if (check(h, c->row, NULL)) return false;
-  bool stands_by = h->placement.copies > 1 && ph__one_active(h) && !ph__own_fact(c)->role;
+  bool stands_by = ph__has_replicas(h, c->row) && ph__one_active(h) && !ph__own_fact(c)->role;
   if (ph__has_unsaved_state(h, c) && !stands_by) {
     ph_member *to = ph__move_waits(h, c) ? NULL : successor(h, c);
     if (to) ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, to);

@@ -32,7 +32,7 @@ static ph_intent *own_intent(const ph_req *q) {
 }
 
 static bool has_several_instances(const ph_hub *h, const ph_req *q) {
-  return h->placement.copies > 1 && q->row && !q->op->proposal;
+  return ph__has_replicas(h, q->row) && q->row && !q->op->proposal;
 }
 
 /* ---- Withdrawals */

@@ -55,7 +55,7 @@ static void give_way(void *self, ph_hub *h, ph_child *c, ph_member *to) {
 void ph__cold_swap_parts(ph_hub *h, ph_child *c, bool handover) {
   ph_move_how x = defaults;
   x.handover = handover;
-  x.parts = h->placement.copies == 1;
+  x.parts = !ph__has_replicas(h, c->row);
   ph__move_with_state(h, c, &x);
 }
 

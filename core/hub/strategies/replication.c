@@ -40,7 +40,6 @@ static bool signals(void *self, bool active) {
 
 const ph_redundancy ph__replication = {
     .is = {.name = "replication", .version = 1, .options = options},
-    .is_fixed = true,
     .copies = copies,
     .one_active = one_active,
     .signals = signals,

@@ -230,7 +230,7 @@ static bool works(const ph_row *r) {
 }
 
 static bool belongs_elsewhere(ph_hub *h, const ph_row *r) {
-  return h->placement.copies > 1 ? ph__copy_goes(h, r) : ph__next_home(h, r) != NULL;
+  return ph__has_replicas(h, r) ? ph__copy_goes(h, r) : ph__next_home(h, r) != NULL;
 }
 
 /* This child works. Is it to be tried again, as nodes have just come or gone, or do not answer?
@@ -283,7 +283,7 @@ int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pi
                 bool *is_replica) {
   ph_row *r = ph_hub_find(h, id, len);
   *pid = 0;
-  *is_replica = h->placement.copies > 1;
+  *is_replica = ph__has_replicas(h, r);
   if (!works(r)) return 0;
   if (!may_move(h, r)) return is_undecided(h, r) ? PH_EAGAIN : 0;
   bool has_state = handover && ph__has_unsaved_state(h, r->child);
@@ -298,7 +298,7 @@ int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pi
 
 /* Placement decides, since the other instances may be starting or backing off at this moment. */
 static bool has_replica_elsewhere(ph_hub *h, const ph_row *r) {
-  if (h->placement.copies == 1) return false;
+  if (!ph__has_replicas(h, r)) return false;
   for (const ph_fact *f = r->facts; f; f = f->next)
     if (f->owner != &h->self) return true;
   ph_member *const *home;

@@ -337,6 +337,13 @@ int lph_specs_check_at(lph_ctx *ctx, lua_State *L, int seen, ph_specs *specs, ph
   return 0;
 }
 
+/* A hub with replication keeps the durable children that it has, and takes no new ones. */
+static bool may_be_durable(ph_hub *h, const char *id, size_t id_len) {
+  if (ph_hub_is_single(h)) return true;
+  const ph_row *r = ph_hub_find(h, id, id_len);
+  return r && ph_row_spec(r)->durable;
+}
+
 int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_bytes *metadata,
                      ph_buf *scratch, size_t index) {
   if (!hub->h) return lph_error(L, PH_ENOTALIVE, NULL); /* a handler of a hook has stopped it */
@@ -347,7 +354,7 @@ int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph
   int at = lua_gettop(L);
   const char *id = take_spec(hub->ctx, L, at, specs, scratch, &id_len, &spec, &e);
   if (!id) return refuse_spec(L, &e, index);
-  if (spec->durable && !ph_hub_is_single(hub->h)) {
+  if (spec->durable && !may_be_durable(hub->h, id, id_len)) {
     ph_spec_unref(specs, spec);
     return lph_refuse(L, PH_EINCOMPATIBLE, "durable", "a durable child has one instance");
   }

@@ -117,7 +117,7 @@ static bool will_move_copy(const ph_hub *h, const ph_reg *reg) {
 
 bool ph__durable_is_drained(const ph_hub *h) {
   if (ph__claims_naming(h, h->durable.peers.self->status.id) == 0) return true;
-  if (h->placement.copies > 1 || !ph__has_undrained_pair(h)) return true;
+  if (!ph__has_undrained_pair(h)) return true;
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
     if (will_move_copy(h, reg)) return false;
   return true;

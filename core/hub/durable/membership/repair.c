@@ -84,7 +84,7 @@ static replication replication_of(ph_hub *h, const ph_reg *reg) {
 /* ---- All states */
 
 static bool can_have_replicas(const ph_hub *h) {
-  return h->durable.roster.number && h->members.others > 0 && h->placement.copies <= 1;
+  return h->durable.roster.number && h->members.others > 0;
 }
 
 /* The usual case, which takes no look at the registers. */
@@ -213,16 +213,6 @@ static bool is_roster_current(const ph_hub *h) {
   return self->voter;
 }
 
-static bool has_all_claims(const ph_hub *h) {
-  const ph_durable *d = &h->durable;
-  PH_EACH(const ph_peer, p, &d->peers.all, all) {
-    if (p == d->peers.self || !ph__is_responsive(p) || !ph__peer_of(h, p->member)) continue;
-    bool is_due = p->pull_due && p->status.roster && p->status.roster == d->roster.number;
-    if (is_due || p->status.roster > d->roster.number) return false;
-  }
-  return !d->transfer.source;
-}
-
 /* Until this node has its vote, the stop of the next one could leave too few voters. */
 static bool expects_vote(const ph_hub *h) {
   const ph_partition_tolerance *t = ph__partition_tolerance(h);
@@ -230,7 +220,7 @@ static bool expects_vote(const ph_hub *h) {
 }
 
 bool ph__is_synchronised(const ph_hub *h) {
-  return h->view.agreed && ph__all_met(h) && !ph__partitioned(&h->self) && has_all_claims(h) &&
+  return h->view.agreed && ph__all_met(h) && !ph__partitioned(&h->self) && ph__has_all_claims(h) &&
          is_roster_current(h) && !expects_vote(h) && !ph_hub_displaced_voter(h);
 }
 

@@ -98,7 +98,12 @@ bool ph__is_frozen(const ph_hub *h);
 /* True if the row's start must end through a tombstone, written by the node that holds the child.
  */
 bool ph__has_register(const ph_hub *h, const ph_row *r);
-bool ph__has_claims(const ph_row *r); /* some node has opened the register, which is not deleted */
+/* True if some node has opened the register, which is not deleted. Inline, for the placement. */
+static inline bool ph__has_claims(const ph_row *r) {
+  const ph_reg *reg = r->reg;
+  if (reg && reg->claims) return !(reg->claims->flags & PH_CLAIM_DELETED);
+  return reg && reg->copies;
+}
 bool ph__is_claimed_for(const ph_row *r, ph_number num); /* that start has a committed claim */
 bool ph__has_copy(const ph_row *r);                      /* this node keeps a state of the child */
 bool ph__claimed_start(const ph_row *r, ph_number *num); /* the start of the highest claim */

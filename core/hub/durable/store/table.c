@@ -249,12 +249,6 @@ void ph__refuse_claim(ph_hub *h, const ph_peer *to, ph_key id, uint64_t counter)
 
 /* ---- What the table says about a child */
 
-bool ph__has_claims(const ph_row *r) {
-  const ph_reg *reg = r->reg;
-  if (reg && reg->claims) return !(reg->claims->flags & PH_CLAIM_DELETED);
-  return reg && reg->copies;
-}
-
 bool ph__is_claimed_for(const ph_row *r, ph_number num) {
   const ph_claim *c = r->reg ? ph__highest_committed(r->reg) : NULL;
   return c && ph_number_eq(c->num, num);
@@ -267,7 +261,7 @@ bool ph__has_copy(const ph_row *r) {
 }
 
 bool ph__has_register(const ph_hub *h, const ph_row *r) {
-  if (h->placement.copies > 1) return false;
+  if (ph__has_replicas(h, r)) return false;
   if (h->session) return true;
   bool saves = ph__has_claims(r) || (r->reg && r->reg->writer) || r->format_1;
   for (const ph_intent *in = r->live; in; in = in->next) saves |= in->spec->durable;
