@@ -41,6 +41,6 @@ end
 
 ---@param value any
 ---@return boolean
-function refusal.is(value) return getmetatable(value) == Refusal end
+function refusal.is(value) return rawequal(getmetatable(value), Refusal) end
 
 return refusal

@@ -36,13 +36,13 @@ function values.envelope(message) return setmetatable(message, Envelope) end
 
 ---@param message any
 ---@return boolean
-function values.is_envelope(message) return getmetatable(message) == Envelope end
+function values.is_envelope(message) return rawequal(getmetatable(message), Envelope) end
 
 local Stopping = getmetatable(core.stopping())
 
 ---@param value any
 ---@return boolean  true for a result of gen_server.stopping
-function values.is_stopping(value) return getmetatable(value) == Stopping end
+function values.is_stopping(value) return rawequal(getmetatable(value), Stopping) end
 
 --- Raises `not_serialisable` or `too_large`.
 ---@param value any
