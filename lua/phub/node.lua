@@ -243,6 +243,7 @@ end
 local function stop_hubs_and_leave(ends_program)
   leaving.run "hubs"
   if ends_program then await_run() end
+  leaving.run "tails"
   leaving.run "spans"
   if not core.node_started() then return true end
   return closing(leaving.enter "disconnects", leave_cluster)

@@ -102,6 +102,76 @@ describe("phub tail of a plain server", function()
     end)
   end)
 
+  it("misses no call when the child moves to a node that has just joined, and when that node leaves", function()
+    testing.seeds(3, function()
+      local cluster <close> = rooms(3)
+      cluster[3]:stop()
+      open(cluster[1], "hall")
+      local read = tail(cluster[1], "hall", "--args")
+      cluster[1]:run(function()
+        phub.process.spawn(function()
+          for _ = 1, 300 do
+            assert(phub.call("rooms", "hall", { "add", 1 }))
+            phub.process.sleep(10)
+          end
+        end)
+      end)
+      cluster:sleep(630)
+      cluster[3]:start()
+      cluster[3]:run(function()
+        while not phub.migrate_child("rooms", "hall", phub.node.self()) do
+          local pid = phub.get_pid("rooms", "hall")
+          if pid and pid.node == phub.node.self() then break end
+          phub.process.sleep(5)
+        end
+      end)
+      cluster:sleep(1250)
+      cluster[3]:stop()
+      cluster:sleep(5000)
+      local nodes = {}
+      for _, line in ipairs(read()) do
+        if line.method == "handle_call" then nodes[line.result] = line.node end
+      end
+      for i = 1, 300 do assert.is_string(nodes[i], i) end
+      assert.matches(cluster[3].name, table.concat(nodes), 1, true)
+    end)
+  end)
+
+  it("shows the actors of a node that defines their type after it has joined", function()
+    local cluster <close> = testing.cluster { nodes = 2, setup = function()
+      phub.process.sleep(200)
+      local Counter = phub.actor("counter", { state = {} })
+      function Counter.touch() return phub.node.self() end
+      assert(phub.actor.start {})
+    end }
+    cluster[2]:stop()
+    local read = tail(cluster[1], "counter")
+    cluster[2]:start()
+    cluster:sleep(50) -- the new node is asked every 20 ms
+    cluster[2]:run(function()
+      for i = 1, 20 do assert(phub.actor("counter")(tostring(i)):touch()) end
+    end)
+    local nodes = {}
+    for i, line in ipairs(read()) do nodes[i] = line.node end
+    assert.equal(20, #nodes)
+    assert.matches(cluster[2].name, table.concat(nodes), 1, true)
+  end)
+
+  for kind, fields in pairs(KINDS) do
+    it("runs no metamethod of the reply of a " .. kind .. " child", function()
+      local cluster <close> = rooms(1)
+      open(cluster[1], "hall", fields)
+      cluster[1]:run(function()
+        local Base = { __eq = function(a, b) return a.x == b.x end }
+        local Derived = setmetatable({}, Base)
+        require(ROOM).point = function() return setmetatable({ x = 1 }, Derived) end
+      end)
+      local read = tail(cluster[1], "hall", "--args")
+      assert.same({ x = 1 }, call(cluster[1], "hall", "run", "point"))
+      assert.same({ "handle_call ok" }, summaries(read()))
+    end)
+  end
+
   it("takes a name or a pid, shows timers and a killed callback, and leaves no tap behind", function()
     local cluster <close> = rooms(2)
     local pid = cluster[2]:run(function()

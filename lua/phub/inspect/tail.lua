@@ -5,6 +5,8 @@
 -- nodes for as long as it can reach the command.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local leaving = require "phub.internal.leaving"
+local monitors = require "phub.peer.monitors"
 local server_taps = require "phub.inspect.server_taps"
 local sorted_keys = require "phub.internal.sorted_keys"
 
@@ -12,6 +14,8 @@ local tail = {}
 
 local MAX_LINES = 2000
 local RENEW_MS, ASK_MS, LEASE_MS = 1000, 1000, 10000
+local FETCH_MS = 1000 -- for which a leaving node waits for its readers
+local POLL_MS = 20
 
 ---@class phub.tail.filter
 ---@field target? string  a type, the id of an actor or another child, a registered name or a pid
@@ -44,7 +48,8 @@ local RENEW_MS, ASK_MS, LEASE_MS = 1000, 1000, 10000
 
 ---@class phub.tail.tap
 ---@field filter phub.tail.filter
----@field detach fun()
+---@field source? table  of its lines: the actors, or server_taps
+---@field detach? fun()
 ---@field id integer  random, since a node that restarts counts from 0 again
 ---@field lines phub.tail.line[]
 ---@field count integer  of all lines, kept or not
@@ -68,13 +73,21 @@ function tail.set_actors(source) actors = source end
 ---@return boolean
 local function wants_actors(filter) return actors ~= nil and (not filter.target or actors.has_target(filter.target)) end
 
+-- The source may change, because a node can join before its program has defined the target's type.
+function Tap:attach()
+  local source = wants_actors(self.filter) and actors or server_taps
+  if source == self.source then return end
+  if self.detach then self.detach() end
+  self.source = source
+  self.detach = source.attach(self)
+end
+
 --- Begins to collect the lines of this node.
 ---@param filter phub.tail.filter  has a target, unless the node has actors
 ---@return phub.tail.tap
 function tail.open(filter)
   local tap = setmetatable({ id = core.once_random(), filter = filter, lines = {}, count = 0 }, Tap)
-  local source = wants_actors(filter) and actors or server_taps
-  tap.detach = source.attach(tap)
+  tap:attach()
   return tap
 end
 
@@ -126,9 +139,22 @@ local function renew(reader, filter)
     taps[reader] = tap
     core.spawn(function() expire(reader, tap) end)
   end
+  taps[reader]:attach()
   taps[reader].expires = core.now() + LEASE_MS
   return wants_actors(filter) or server_taps.classify(filter.target)
 end
+
+-- The children of a leaving node have stopped or moved by now. Their last lines would go with the node.
+local function await_readers()
+  local deadline, counts = core.now() + FETCH_MS, {}
+  core.undisturbed(function()
+    for _, tap in pairs(taps) do counts[tap] = tap.count end
+  end)
+  for tap, count in pairs(counts) do
+    while tap.lines[1] and tap.lines[1].number <= count and core.now() < deadline do core.sleep(POLL_MS) end
+  end
+end
+leaving.register("tails", await_readers)
 
 ---@param kinds table  the set of all nodes' answers to `renew`
 ---@return phub.error?
@@ -167,9 +193,25 @@ local function renew_all(reader, filter)
   return states, find_refusal(filter, kinds, failed)
 end
 
+-- Children move to a new node sooner than the next round. It is asked until its program knows the target.
+---@param node string
+local function tap_new_node(node, reader, filter)
+  local deadline = core.now() + RENEW_MS
+  while ask.has_command(reader) and core.now() < deadline do
+    if ask.node(node, { "tail", "renew", reader, filter }, ASK_MS) then return end
+    core.sleep(POLL_MS)
+  end
+end
+
 -- Each round sends the nodes' states.
 local function keep_open(say, reader, filter)
-  local _ <close> = setmetatable({}, { __close = function() ask.all({ "tail", "close", reader }, ASK_MS) end })
+  local monitor = monitors.add(function(event, node)
+    if event == "nodeup" then core.spawn(function() tap_new_node(node, reader, filter) end) end
+  end)
+  local _ <close> = setmetatable({}, { __close = function()
+    monitors.remove(monitor)
+    ask.all({ "tail", "close", reader }, ASK_MS)
+  end })
   local is_first = true
   while ask.has_command(reader) do
     local states, refusal = renew_all(reader, filter)
@@ -201,7 +243,7 @@ local QUESTIONS = {
   poll = poll,
   keep_open = keep_open,
   take_all = take_all,
-  renew = function(_, reader, filter) return renew(reader, filter) end,
+  renew = function(_, reader, filter) return core.undisturbed(renew, reader, filter) end,
   take = function(_, reader, cursors)
     local tap = taps[reader]
     return tap and core.undisturbed(tap.take, tap, cursors[core.node_self()]) or false

@@ -5,7 +5,7 @@ local leaving = {}
 
 local POLL_MS = 2
 
----@alias phub.leaving_stage "gateways"|"hubs"|"spans"
+---@alias phub.leaving_stage "gateways"|"hubs"|"tails"|"spans"
 
 local handlers = {} ---@type table<phub.leaving_stage, function>
 
