@@ -198,7 +198,6 @@ static int process_view(lua_State *L) {
   set_integer(L, "received", p->received);
   set_flag(L, "is_held", p->held);
   set_flag(L, "is_runnable", p->queued);
-  set_flag(L, "is_durable", p->saves);
   set_names(L, p);
   if (!lp) set_own_hub(L, ctx, p);
   if (p->bh == &lph_server_bh) set_server(L, ctx, lp);
