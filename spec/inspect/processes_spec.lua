@@ -166,6 +166,18 @@ describe("phub inspect", function()
     assert.is_nil(cluster[1]:run(function() return _G.is_touched end))
   end)
 
+  it("sorts the keys of a table that also has very long ones", function()
+    local cluster <close> = rooms(1)
+    open(cluster[1], "hall")
+    inside(cluster, "hall", function(state)
+      state.count = nil
+      for i = 99, 10, -1 do state[i .. ("x"):rep(i % 2 * (300 + i))] = true end
+    end)
+    local expected = {}
+    for i = 10, 98, 2 do table.insert(expected, ('["%d"] = true,'):format(i)) end
+    assert.matches("state = {\n  " .. table.concat(expected, "\n  "), says(cluster[1], "inspect", "hall"), 1, true)
+  end)
+
   it("does not count phub's own messages as a queue, and shows an actor's fields", function()
     local cluster <close> = testing.cluster { nodes = 1, setup = function()
       local Document = phub.actor("document", { state = { title = "draft" } })

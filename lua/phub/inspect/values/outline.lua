@@ -92,14 +92,18 @@ local function add(work, value, path, depth)
   return node
 end
 
-local RANKS = { number = 1, string = 2 }
+local NUMBER, SHORT_STRING, OTHER = 1, 2, 3 -- the order of keys
+
+---@return integer
+local function rank_of(key)
+  if type(key) == "number" then return NUMBER end
+  return type(key) == "string" and #key <= STRING_BYTES and SHORT_STRING or OTHER
+end
 
 local function is_before(a, b)
-  local rank_a, rank_b = RANKS[type(a)] or 3, RANKS[type(b)] or 3
+  local rank_a, rank_b = rank_of(a), rank_of(b)
   if rank_a ~= rank_b then return rank_a < rank_b end
-  if rank_a == 3 or rank_a == 2 and math.min(#a, #b) > STRING_BYTES then
-    return paths.key_text(a) < paths.key_text(b)
-  end
+  if rank_a == OTHER then return paths.key_text(a) < paths.key_text(b) end
   return a < b
 end
 
