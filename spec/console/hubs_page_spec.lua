@@ -1,4 +1,5 @@
 -- slow: needs Chromium
+-- timeout: 600
 -- The console's views of hubs and processes, in a cluster without actors.
 -- PHUB_SPEC_SCREENSHOTS=DIRECTORY: also saves pictures of the views in both colour schemes.
 local mime = require "mime"

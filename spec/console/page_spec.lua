@@ -1,4 +1,5 @@
 -- slow: needs Chromium
+-- timeout: 600
 -- The console as its users see it.
 local url = require "socket.url"
 local browsers = require "spec.support.browser"
