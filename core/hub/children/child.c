@@ -660,10 +660,10 @@ static void announce_exit(ph_hub *h, ph_child *c) {
 /* Resets the fields whose scope is the instance. ph__instance_exited has reset `stage`, and the
  * saver's fields. */
 static void end_instance(ph_child *c) {
+  c->proc = NULL; /* first, so that the end of its reading sends no signal */
   if (c->reads) ph__child_read(c, false);
   ph__child_stop_timer(c);
   c->stuck = false;
-  c->proc = NULL;
   if (!c->extra) return;
   ph_bytes_unref(c->hub->env, c->extra->instance.step);
   c->extra->instance = (ph_instance_data){0};

@@ -116,6 +116,24 @@ static void nobody_waits_twice_for_a_hung_one(void **state) {
   hs_free(s);
 }
 
+/* The end of its reading must not signal the dead process, whose stage would then outlive it. */
+static void a_child_may_exit_while_it_stops_and_reads(void **state) {
+  (void)state;
+  hs *s = hs_world(121, 1);
+  hs_start_all(s, 0, 0, 1, "hung");
+  hs_cast(s, 0, 0, 0);
+  hs_leave(s, 0);
+  hs_ms(s, 100);
+  ph_hub *h = s->n[0].hub;
+  ph_child *c = hs_row(s, 0, 0)->child;
+  ph__child_restart(h, c, PH_MANNER_PLAIN);
+  assert_true(c->reads);
+  ph_exit(c->proc, ph_reason_get(h->sys, PH_REASON_NORMAL));
+  assert_int_equal(c->stage, PH_INSTANCE_NONE);
+  assert_true(hs_until(s, all_stopped, NULL, 20000));
+  hs_free(s);
+}
+
 static bool sees_one_or_has_stopped(hs *s, void *arg) {
   return has_stopped(s, arg) || !ph_list_empty(&((hs_node *)arg)->hub->members.all);
 }
@@ -253,6 +271,7 @@ int main(void) {
       cmocka_unit_test(all_that_was_accepted_is_read),
       cmocka_unit_test(what_follows_from_that_is_read_too),
       cmocka_unit_test(nobody_waits_twice_for_a_hung_one),
+      cmocka_unit_test(a_child_may_exit_while_it_stops_and_reads),
       cmocka_unit_test(a_node_that_passes_by_does_not_end_the_limit_for_a_hung_one),
       cmocka_unit_test(a_node_that_comes_into_view_is_waited_for),
       cmocka_unit_test(nodes_that_come_do_not_renew_the_wait_for_a_busy_one),
