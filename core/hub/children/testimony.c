@@ -5,6 +5,8 @@
  * for a rolling restart, and takes no memory. */
 #include "hub/internal.h"
 
+enum { RECOVERY_MS = 10000 }; /* a child that has run for so long since a crash works */
+
 static uint64_t name_hash(const ph_member *m) {
   return ph_ring_hash(m->node->name, m->node->name_len);
 }
@@ -31,16 +33,21 @@ static uint8_t number_name(ph_hub *h, const ph_member *m) {
   return ++all->departed_count;
 }
 
+static bool has_crashed_recently(const ph_hub *h, const ph_fact *f) {
+  uint64_t restarted_at = f->owner->restarted_at[f->row->hash % PH_RESTART_SLOTS];
+  return f->has_crashed && ph_now(h->env) - restarted_at < PH_MS(RECOVERY_MS);
+}
+
 /* A sleeper may have come there asleep. A child that keeps crashing runs now and then. */
-static bool has_worked(const ph_fact *f) {
-  return ph__has_run(f) && f->last != 0 && !f->has_crashed;
+static bool has_worked(const ph_hub *h, const ph_fact *f) {
+  return ph__has_run(f) && f->last != 0 && !has_crashed_recently(h, f);
 }
 
 void ph__note_departure(ph_hub *h, const ph_member *m) {
   if (ph_list_empty(&m->facts)) return;
   uint8_t number = number_name(h, m);
   PH_EACH(const ph_fact, f, &m->facts, in_owner)
-    if (has_worked(f)) f->row->worked_on = number & PH_DEPARTED_NAMES;
+    if (has_worked(h, f)) f->row->worked_on = number & PH_DEPARTED_NAMES;
 }
 
 ph_testimony ph__testimony_for(ph_hub *h, const ph_row *r, const ph_member *m) {

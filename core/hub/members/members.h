@@ -133,6 +133,8 @@ typedef enum ph_share {
   PH_SHARE_OWED
 } ph_share;
 
+enum { PH_RESTART_SLOTS = 32 };
+
 typedef struct ph_member {
   ph_list all; /* hub->members.all; self is not in it */
   ph_hub *hub;
@@ -146,9 +148,12 @@ typedef struct ph_member {
   uint64_t sure, asks_for; /* the one that the fence is for, and the last one */
   ph_footing footing;
   struct ph_fellow *fellow; /* NULL: it has no storage */
-  uint64_t matched_at;  /* since when it is known to have had no number as live that we had ended */
-  ph_list facts;        /* ph_fact.in_owner */
-  size_t held;          /* how many children it has, but for those that are about to end */
+  uint64_t matched_at; /* since when it is known to have had no number as live that we had ended */
+  ph_list facts;       /* ph_fact.in_owner */
+  size_t held;         /* how many children it has, but for those that are about to end */
+  /* When a child that had crashed there last began to run, ns, by the hash of its id. A fact has no
+   * room for a time. A child that shares its slot may seem to have restarted later than it did. */
+  uint64_t restarted_at[PH_RESTART_SLOTS];
   uint8_t gen;          /* of its snapshots */
   uint64_t started;     /* when its hub started: tells one hub from the next on one node */
   uint64_t since;       /* the same, whatever its clock says: who has run longest? */

@@ -405,6 +405,9 @@ static bool shows_crash(const ph_fact *f, uint8_t state, uint64_t serial) {
 
 void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
   if (shows_crash(f, state, serial)) f->has_crashed = true;
+  bool begins_to_run = state == PH_FACT_RUNNING && (f->state != state || f->serial != serial);
+  if (f->has_crashed && begins_to_run)
+    f->owner->restarted_at[f->row->hash % PH_RESTART_SLOTS] = ph_now(f->owner->hub->env);
   if (f->owner->hub->events.wanted) ph__event_pid(f, state == PH_FACT_RUNNING ? serial : 0);
   f->state = state;
   f->serial = serial;
