@@ -29,11 +29,51 @@ describe("a state that cannot be handed over", function()
     site:deploy {}
   end)
 
+  it("gives a warning at the second node of a deploy", function()
+    local site <close> = open(HOT)
+    site:deploy({ bug = "prepare" }, { 1, 2 })
+    local is_ready, text = site:is_ready(2)
+    assert(is_ready, text)
+    assert.matches("warning: [^\n]*n1@%S* rejects [^\n]*:%d+: the bug", text)
+  end)
+
+  it("stops a deploy at the first node if the child is durable", function()
+    local site <close> = open(DURABLE)
+    site:deploy_in_vain { bug = "prepare" }
+    site:deploy({}, { 1 })
+    assert.same(site.counts, site:read())
+  end)
+
   it("does not count if no move ever keeps it", function()
     local site <close> = open(HOT, { bug = "unserialisable" })
     drain(site)
     assert(site:is_ready(1))
     site:deploy { bug = "unserialisable" }
+  end)
+end)
+
+describe("children that have crashed under the old code", function()
+  local function crash_all(site)
+    site.cluster[1]:run(function()
+      local phub = require "phub"
+      for _, child in ipairs(phub.which_children "actors".children) do phub.process.send(child.pid, "crash") end
+    end)
+  end
+
+  for _, kind in ipairs { HOT, DURABLE } do
+    it("stop a bad deploy once they have recovered: " .. kind.name, function()
+      local site <close> = open(kind)
+      crash_all(site)
+      site.cluster:sleep(12000)
+      site:deploy_in_vain { bug = "start" }
+    end)
+  end
+
+  it("stop no deploy right after a crash", function()
+    local site <close> = open(HOT)
+    crash_all(site)
+    site.cluster:sleep(1000)
+    site:deploy({ bug = "crash" }, { 1 })
   end)
 end)
 
@@ -72,6 +112,26 @@ describe("a drain", function()
       assert.same(site.counts, site:read())
     end)
   end
+
+  it("leaves phub status failing if children crash elsewhere soon after it has ended", function()
+    local site <close> = open(DURABLE)
+    local cluster = site.cluster
+    for number = 2, 3 do
+      cluster[number]:run(function()
+        local process = require "phub".process
+        function package.loaded.counter.init()
+          process.send_after(300, process.self(), "crash")
+          return { n = 0 }
+        end
+      end)
+    end
+    command(cluster[1], { "drain", cluster[1].name })
+    cluster:sleep(3000)
+    for _ = 1, 10 do
+      assert.equal(1, (command(cluster[2], { "status" })))
+      cluster:sleep(700)
+    end
+  end)
 end)
 
 describe("phub ready --ignore", function()

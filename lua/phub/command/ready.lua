@@ -10,7 +10,7 @@ local TRIAL_MS = 12000 -- longer than a trial lasts (core/hub/trial.c)
 ---@class phub.ready.verdict
 ---@field code integer
 ---@field obstacles string[]
----@field warnings? string[]  about children that fail on the asked node
+---@field warnings? string[]  about children that fail on one node, and stop no deploy
 ---@field on_trial? boolean  the node's first children are still arriving, so the obstacles may change
 
 -- After a repair, an absent node is no problem of `phub status`. But its cluster may have no second node to spare.
@@ -30,6 +30,15 @@ local function describe(problem)
   return ("%s%s%s. %s"):format(hub, problem.text, nodes, problem.advice)
 end
 
+-- Only the asked node can stop a deploy. But a node that has passed may reject children later, when it first has to
+-- hand them over.
+---@param problem phub.problem
+---@param asked_node string
+---@return boolean
+local function deserves_warning(problem, asked_node)
+  return problem.kind == "rejected_children" or (problem.kind == "failing_moves" and problem.nodes[1] == asked_node)
+end
+
 ---@param status phub.inspect.status
 ---@param ignored table<string, true>  kinds of problems
 ---@return phub.ready.verdict
@@ -40,7 +49,7 @@ local function judge(status, ignored)
     if not ignored[problem.kind] and not problem.allows_stop then
       table.insert(obstacles, describe(problem))
       if problem.kind ~= "rejected_children" then awaits_trial = false end
-    elseif not ignored[problem.kind] and problem.kind == "failing_moves" and problem.nodes[1] == status.node then
+    elseif not ignored[problem.kind] and deserves_warning(problem, status.node) then
       table.insert(warnings, describe(problem))
     end
   end
