@@ -16,6 +16,8 @@ void ph_hub_state_refused(const ph_proc *p, const ph_msg *alter);
 
 /* True if the process of this start is to take over a moved or saved state. */
 bool ph_hub_start_awaits_state(ph_hub *h, uint64_t token);
+/* Sets ph_entry.polls for the function of this start. */
+void ph_hub_start_has_polled(ph_hub *h, uint64_t token);
 
 bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len);
 

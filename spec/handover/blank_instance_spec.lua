@@ -136,6 +136,94 @@ describe("a start function that waits for the reply of a new instance", function
   end)
 end)
 
+describe("a start function that polls its new instance", function()
+  local function poll(kind, how)
+    return move(kind, function()
+      local server, process, call = package.loaded.server, phub.process, phub.gen_server.call
+      local function loop(pid)
+        repeat
+          process.sleep(how == "slowly" and 700 or 10)
+          if how == "by calls" then call(pid, "list") end
+        until server.seen[1]
+      end
+      function server.in_init() phub.gen_server.timer("connect", 0) end
+      function server.after_start(pid)
+        if how == "in a helper" then return phub.future.async(loop, pid):await() end
+        loop(pid)
+      end
+    end)
+  end
+
+  for _, kind in ipairs { "hot_swap", "cold_swap", "durable" } do
+    for _, how in ipairs { "by calls", "in memory", "slowly", "in a helper" } do
+      it(("sees the effect of a timer: %s, %s"):format(how, kind), function()
+        local early, _, log = poll(kind, how)
+        assert.same({ "timer" }, early)
+        assert.matches("before it has the child's state", log)
+      end)
+    end
+  end
+
+  it("succeeds at the next attempt if it gives up early", function()
+    local cluster <close> = testing.cluster { nodes = 1, setup = function() setup "durable" end }
+    assert.same({ "cast" }, cluster[1]:run(function()
+      local server = package.loaded.server
+      function server.in_init()
+        server.seen = {}
+        phub.gen_server.timer("connect", 0)
+      end
+      function server.after_start()
+        for _ = 1, 5 do
+          phub.process.sleep(10)
+          if server.seen[1] then return end
+        end
+        error "not connected"
+      end
+      assert(phub.call("h", { id = "c", start = { "server", "start" }, durable = true }, "use"))
+      phub.cast("h", "c", "cast")
+      assert(phub.call("h", "c", "list"))
+      phub.process.kill(phub.get_pid("h", "c"), "kill")
+      return phub.call("h", "c", "list")
+    end))
+  end)
+end)
+
+it("a new instance answers a process that its start function calls, and its timers still wait", function()
+  local early, later = move("hot_swap", function()
+    local server, gen_server = package.loaded.server, phub.gen_server
+    local manager = { init = function() return {} end }
+    function manager.handle_call(_, pid) return assert(gen_server.call(pid, "call")) end
+    local pid = assert(gen_server.start(manager))
+    function server.in_init() gen_server.timer("first", 0) end
+    function server.after_start(own) assert(gen_server.call(pid, own)) end
+  end)
+  assert.same({ "call" }, early)
+  assert.same({ "timer" }, later)
+end)
+
+it("a slow start function does not count as polling, whatever the server's helpers do", function()
+  local early, later = move("cold_swap", function()
+    local server, gen_server, process = package.loaded.server, phub.gen_server, phub.process
+    local database = { init = function() return {} end }
+    function database.handle_call() return process.sleep(300) or true end
+    local database_pid = assert(gen_server.start(database))
+    function server.in_init()
+      gen_server.timer("first", 0)
+      process.spawn(function() for _ = 1, 200 do process.sleep(50) end end)
+    end
+    function server.after_start(pid)
+      process.sleep(2000)
+      for _ = 1, 20 do
+        assert(gen_server.call(database_pid, "page"))
+        assert(gen_server.call(pid, "list"))
+      end
+      process.sleep(2000)
+    end
+  end)
+  assert.same({}, early)
+  assert.same({ "timer" }, later)
+end)
+
 it("another server of the start function reads its messages once the function has returned", function()
   local early = move("cold_swap", function()
     local server = package.loaded.server

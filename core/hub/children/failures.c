@@ -6,6 +6,7 @@
  * The series of failures ends when the child has gone for more than 30 s without one. That time
  * runs from the first start or sleep after a failure, and across instances. */
 #include "hub/internal.h"
+#include "hub/state.h"
 
 enum {
   QUICK = 3,
@@ -53,4 +54,9 @@ uint64_t ph__failures_next_delay(ph_child *c) {
   uint64_t delay = ph_backoff(FIRST_DELAY_MS, extra->backoffs, LONGEST_DELAY_MS);
   if (extra->backoffs < UINT8_MAX) extra->backoffs++;
   return delay;
+}
+
+void ph_hub_start_has_polled(ph_hub *h, uint64_t token) {
+  const ph_child *c = ph_child_starting(h, token);
+  if (c) c->spec->entry->polls = true;
 }

@@ -89,7 +89,7 @@ static int prepare(lua_State *L) {
   int nargs = push_args(st->ctx, L, s);
   lph_check_start_function(L, nargs);
   if (st->hub && ph_hub_start_awaits_state(st->hub->h, st->token))
-    lph_gate_begin(&st->gate, st->ctx);
+    lph_gate_begin(&st->gate, st->ctx, s->entry->polls);
   return n + nargs;
 }
 
@@ -146,6 +146,12 @@ static void check_handover(const starting *st, lua_State *L, ph_pid pid) {
   lph_advise(L, "server_moves_without_state", 1);
 }
 
+/* A function that has given up polling before its gate opened would fail like that every time. */
+static void remember_polling(const starting *st) {
+  ph_hub *h = st->hub && !lph_closing(st->ctx) ? st->hub->h : NULL;
+  if (h && lph_gate_has_starved_poll(&st->gate)) ph_hub_start_has_polled(h, st->token);
+}
+
 static void started(lph_ctx *ctx, void *arg, lua_State *L, int status, int n) {
   starting *st = arg;
   ph_bytes *reason;
@@ -159,6 +165,7 @@ static void started(lph_ctx *ctx, void *arg, lua_State *L, int status, int n) {
   ph_pid pid = lph_start_result(ctx, L, status, n, NULL, &reason);
   explain_failure(st, L, status, n);
   if (pid) check_handover(st, L, pid);
+  if (!pid && status != LPH_ABANDONED) remember_polling(st);
   if (status == LPH_ABANDONED && st->begun) { /* the hub stops it like any other child */
     pid = st->begun;
     ph_bytes_unref(lph_env(ctx), reason);

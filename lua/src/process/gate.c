@@ -1,6 +1,12 @@
 #include "process/gate.h"
 
-enum { MAX_DELAY_MS = 5000 }; /* half of the time that hot_swap allows for a start */
+enum {
+  MAX_DELAY_MS = 5000, /* of a reply: half of the time that hot_swap allows for a start */
+  PATIENCE_MS = 1000,  /* for polling */
+  SLEEP_ROUND_MS = PATIENCE_MS / 4, /* the most that a round with a timeout counts */
+  CALL_ROUND_MS = 1,                /* ... and a call, so that only a busy loop of calls adds up */
+  MAX_SEARCHED = 1000               /* held messages, for the call of the start function's callee */
+};
 
 /* How far the mailbox of a gated server holds only messages that must wait. */
 typedef struct cursor {
@@ -12,6 +18,7 @@ typedef struct lph_insider {
   struct lph_insider *next;
   lph_gate *gate;
   ph_pid pid;
+  bool works_for_server; /* it is a gated server, or descends from one */
   /* Of a gated server */
   cursor scanned;
   ph_ref call;     /* an insider's call that it has read */
@@ -30,9 +37,11 @@ static insider *find_insider(const lph_ctx *ctx, ph_pid pid) {
 
 /* ---- Insiders */
 
-void lph_gate_begin(lph_gate *gate, lph_ctx *ctx) {
+void lph_gate_begin(lph_gate *gate, lph_ctx *ctx, bool is_known_to_poll) {
   PH_ASSERT(ctx->cur->kind == LPH_T_START && !gate->start);
   *gate = (lph_gate){.start = ctx->cur, .sender = ph_ref_new(ctx->sys)};
+  gate->patience = PH_MS(PATIENCE_MS);
+  gate->is_known_to_poll = is_known_to_poll;
   gate->start->gate = gate;
 }
 
@@ -73,8 +82,53 @@ int lph_gate_add(lph_ctx *ctx, ph_proc *p) {
   *x = (insider){.next = gate->insiders, .gate = gate, .pid = p->pid};
   ph_timer_init(&x->delay, on_delay);
   gate->insiders = x;
-  if (maker->gate && p->bh == &lph_server_bh) ((lph_proc *)p->data)->is_gated = true;
+  bool is_gated = maker->gate && p->bh == &lph_server_bh;
+  x->works_for_server = is_gated || (helper && helper->works_for_server);
+  if (!is_gated) return 0;
+  ((lph_proc *)p->data)->is_gated = true;
+  gate->round_at = ph_now(ctx->env);
+  gate->has_server = true;
   return 0;
+}
+
+static void wake_servers(const lph_gate *gate) {
+  for (const insider *x = gate->insiders; x; x = x->next) {
+    ph_proc *p = ph_proc_find(gate->start->ctx->sys, x->pid);
+    if (p && p->bh == &lph_server_bh && p->mailbox.head) ph_ready(p);
+  }
+}
+
+/* ---- Polling */
+
+static void count_round(lph_gate *gate, uint64_t most) {
+  uint64_t now = ph_now(gate->start->ctx->env);
+  uint64_t counted = now - gate->round_at < most ? now - gate->round_at : most;
+  gate->round_at = now;
+  gate->patience -= counted < gate->patience ? counted : gate->patience;
+}
+
+/* A server's own helpers may run loops for ever, for which the start does not wait. */
+static bool works_for_server(const lph_gate *gate, ph_pid pid) {
+  const insider *x = find_insider(gate->start->ctx, pid);
+  return x && x->works_for_server;
+}
+
+void lph_gate_on_timeout(const lph_task *t) {
+  const insider *helper = t->gate ? NULL : find_insider(t->ctx, t->self);
+  lph_gate *gate = helper ? helper->gate : t->gate;
+  if (!gate || !gate->has_server || works_for_server(gate, t->self)) return;
+  gate->timeouts++;
+  count_round(gate, PH_MS(SLEEP_ROUND_MS));
+  if (gate->is_known_to_poll) gate->patience = 0;
+  if (!gate->patience) wake_servers(gate);
+}
+
+void lph_gate_on_wait(const lph_gate *gate) {
+  if (gate->start->w.obj.target_pid) wake_servers(gate);
+}
+
+bool lph_gate_has_starved_poll(const lph_gate *gate) {
+  return gate->has_held_mail && gate->timeouts > 1 && gate->patience > 0;
 }
 
 /* ---- Messages */
@@ -123,6 +177,8 @@ static bool admit_from_insider(insider *server, ph_proc *p) {
   for (ph_msg *m; (m = ph_unread(p, at->last)); at->last = m) {
     if (!is_from_insider(server->gate, m)) continue;
     if (m->cls == PH_C_CALL) watch_call(p->sys, server, m->ref);
+    if (m->cls == PH_C_CALL && !works_for_server(server->gate, m->from))
+      count_round(server->gate, PH_MS(CALL_ROUND_MS));
     move_to_front(p, at->last);
     at->last = NULL;
     return true;
@@ -130,28 +186,51 @@ static bool admit_from_insider(insider *server, ph_proc *p) {
   return false;
 }
 
-/* Timers and publications come last, because the state may bring them a second time. */
-static void admit_from_outside(insider *server, ph_proc *p) {
+/* Admits the message that follows `previous`, or the first one. */
+static void admit_from_outside(insider *server, ph_proc *p, ph_msg *previous) {
   char who[PH_PROC_TEXT];
-  ph_msg *previous = NULL;
-  ph_msg *m = p->mailbox.head;
-  for (; m && (m->cls == PH_C_TIMER || m->form == PH_F_SHARED); m = m->next) previous = m;
-  if (m) move_to_front(p, previous);
+  move_to_front(p, previous);
   server->scanned.last = NULL;
   if (server->has_warned) return;
   server->has_warned = true;
   ph_logf(p->sys->env, PH_LOG_WARN,
           "%s handles a timer or an outside message before it has the child's state, because a "
-          "start function waits for its reply; do that work in init or in a process of its own",
+          "start function waits for it; do that work in init or in a process of its own",
           ph_proc_show(p->sys, p->pid, who));
+}
+
+/* Timers and publications come last, because the state may bring them a second time. */
+static void admit_any(insider *server, ph_proc *p) {
+  ph_msg *previous = NULL;
+  ph_msg *m = p->mailbox.head;
+  for (; m && (m->cls == PH_C_TIMER || m->form == PH_F_SHARED); m = m->next) previous = m;
+  admit_from_outside(server, p, m ? previous : NULL);
+}
+
+/* The process that the start function calls cannot reply while its own call waits here. */
+static bool admit_from_callee(insider *server, ph_proc *p) {
+  const ph_waiter *start = &server->gate->start->w;
+  if (start->state != PH_W_WAITING || !start->obj.target_pid) return false;
+  ph_msg *previous = NULL;
+  ph_msg *m = p->mailbox.head;
+  for (int n = 0; m && n < MAX_SEARCHED; n++, previous = m, m = m->next) {
+    if (m->cls != PH_C_CALL || m->from != start->obj.target_pid) continue;
+    admit_from_outside(server, p, previous);
+    return true;
+  }
+  return false;
 }
 
 bool lph_gate_admit(lph_proc *lp) {
   ph_proc *p = lp->p;
   insider *server = find_insider(lph_proc_ctx(lp), p->pid);
   PH_ASSERT(server && p->mailbox.head);
-  if (admit_from_insider(server, p)) return true;
-  bool blocks_start = server->is_overdue && ph_waiter_find(p->sys, server->call);
-  if (blocks_start) admit_from_outside(server, p);
-  return blocks_start;
+  if (admit_from_insider(server, p) || admit_from_callee(server, p)) return true;
+  bool owes_reply = server->is_overdue && ph_waiter_find(p->sys, server->call);
+  bool is_awaited = owes_reply || !server->gate->patience;
+  if (is_awaited)
+    admit_any(server, p);
+  else
+    server->gate->has_held_mail = true;
+  return is_awaited;
 }

@@ -10,6 +10,7 @@
  * resumed it: all coroutines up to that one yield and go on with it. */
 #include <string.h>
 
+#include "process/gate.h"
 #include "process/lsched.h"
 
 /* ---- Where nobody can wait ----------------------------------------------------------------------
@@ -112,6 +113,7 @@ static void on_done(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   t->msg = msg;
   t->reason = ph_bytes_ref(reason);
   if (!wake(t)) return;
+  if (err == PH_ETIMEOUT && ph_index_count(&t->ctx->insiders)) lph_gate_on_timeout(t);
   if (t->kind == LPH_T_PROC)
     ph_ready(t->proc->p);
   else if (t->kind == LPH_T_MAIN)
@@ -234,6 +236,7 @@ int lph_wait(lua_State *L, lph_task *t, lua_KFunction k) {
   t->k = k;
   if (t->kind == LPH_T_MAIN) return wait_in_main(L, t);
   if (t->kind == LPH_T_FOREIGN) return lph_user_wait(L, t, LPH_LOOPED_WAITING);
+  if (t->gate) lph_gate_on_wait(t->gate);
   return yield_to_scheduler(L, t, LPH_WAITING);
 }
 
