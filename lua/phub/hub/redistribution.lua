@@ -71,6 +71,9 @@ end
 ---@return phub.error?
 function redistribution.start(hub, node, entries, options)
   if not is_list(entries) then return nil, core.error("children_not_list", "a list of children expected") end
+  if rawget(options, "redistribution") ~= nil then
+    return core.refuse("invalid_option", "redistribution", "there is no such option")
+  end
   local migration = departures.current(hub)
   local how = { node = node, moving = {}, final = {} } ---@type phub.redistribution
   local specs, child_metadata = {}, {}
@@ -87,7 +90,7 @@ function redistribution.start(hub, node, entries, options)
     if type(id) == "string" then
       child_metadata[id] = rawget(entry, "metadata")
       how.moving[id] = migration and migration.given[id]
-      how.final[id] = how.moving[id] or departures.is_offered(spec) or nil
+      how.final[id] = how.moving[id] or departures.is_offered(hub, spec) or nil
     end
   end
   options = start_options(options, child_metadata)

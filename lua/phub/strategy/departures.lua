@@ -15,13 +15,18 @@ local REPEAT_PAUSES = backoff(10, 1000) -- between calls that move nothing, and 
 local REPEAT_MS = 100                   -- an offer that follows a call within this time counts as caused by it
 local PAIR_FIELDS = { "spec", "metadata" }
 
----@type table<phub.hub_child_spec, true>  the tables that strategies have got
+---@type table<phub.hub_child_spec, { hub: string, id: string }>  the tables that strategies have got
 local offered = setmetatable({}, { __mode = "k" })
 
---- True for a spec that a strategy has got from the registry. It has been altered and admitted.
+--- True for a spec that a strategy has got from this hub's registry, under its present id. It has been altered and admitted.
+---@param hub phub.hub_or_id
 ---@param spec any
 ---@return boolean
-function departures.is_offered(spec) return offered[spec] == true end
+function departures.is_offered(hub, spec)
+  local origin = offered[spec]
+  local hub_id = type(hub) == "string" and hub or hub.hub_id
+  return origin ~= nil and origin.hub == hub_id and origin.id == rawget(spec, "id")
+end
 
 -- Of those that are still here: some may have been stopped, or have gone, since the hub has named them.
 local function data_of(hub, ids)
@@ -29,7 +34,7 @@ local function data_of(hub, ids)
   for _, id in ipairs(ids) do
     local spec, _, metadata = core.child_lookup(hub, id, { with_metadata = true })
     if spec and core.child_is_here(hub, id) then
-      offered[spec] = true
+      offered[spec] = { hub = hub.hub_id, id = id }
       data[#data + 1] = { spec = spec, metadata = metadata }
     end
   end
