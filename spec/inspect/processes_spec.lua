@@ -72,6 +72,12 @@ describe("phub inspect", function()
     end
   end)
 
+  it("finds a hub by the name under which phub ps lists it", function()
+    local cluster <close> = rooms()
+    local found = decoded(cluster[1], "inspect", "rooms")
+    assert.same({ 2, "hub", "hub" }, { #found, found[1].kind, found[2].kind })
+  end)
+
   it("shows timers, links, monitors and subscriptions", function()
     local cluster <close> = rooms(1)
     open(cluster[1], "hall")
@@ -162,6 +168,7 @@ describe("phub inspect", function()
     assert.is_nil((text .. says(cluster[1], "inspect", "odd", "--json")):find "[\27\a\xE2]")
     has(says(cluster[1], "inspect", "odd", "--path", "state.list", "--skip", "4998"),
       "4998 before, %[4999%] = 4999, %[5000%] = 5000 }")
+    has(says(cluster[1], "inspect", "odd", "--path", "state.list", "--skip", "9000"), "{ %.%.%. 5000 before }")
     has(says(cluster[1], "inspect", "odd", "--path", "text", "--skip", "50000"), '%.%.%."end" %(50003 bytes%)')
     assert.is_nil(cluster[1]:run(function() return _G.is_touched end))
   end)
@@ -203,6 +210,7 @@ describe("phub inspect", function()
     open(cluster[1], "hall")
     local function refusal(...) return table.concat({ phub_command(cluster[1], { "inspect", ... }) }, " ") end
     has(refusal "nobody", "^1 .*no child, registered name or living pid nobody")
+    has(refusal("hall", "--hub", "roms"), "^1 .*no child hall of a hub roms")
     has(refusal "<gone@host.5>", "^3 .*gone@host is not in view")
     has(refusal("hall", "--path", "state.count.x"), "^1 .*state.count is a number")
     has(refusal("hall", "--path", "state.x"), '^1 .*state has no key "x"')
@@ -296,6 +304,25 @@ describe("gen_server.get_state", function()
     cluster[2]:run(function() assert(phub.gen_server.start(require(ROOM), nil, { name = "named" })) end)
     assert.same({ count = 0 }, cluster[1]:run(function(node) return phub.gen_server.get_state { "named", node } end,
       cluster[2].name))
+  end)
+
+  it("returns the fields of objects, and runs no metamethod", function()
+    local Account = { __index = error, __pairs = error, __len = error }
+    local owner = setmetatable({ name = "ann" }, Account)
+    local _, failure = phub.gen_server.call("nobody", "hello")
+    local account = setmetatable({ balance = 5, owner = owner, signers = { owner }, failure = failure }, Account)
+    local pid = assert(phub.gen_server.start { init = function() return account end })
+    local copy = assert(phub.gen_server.get_state(pid))
+    assert.equal(tostring(failure), tostring(copy.failure))
+    copy.failure = nil
+    assert.same({ balance = 5, owner = { name = "ann" }, signers = { { name = "ann" } } }, copy)
+    assert.equal(Account, getmetatable(owner))
+    owner.account = account
+    assert.equal("not_serialisable", select(2, phub.gen_server.get_state(pid)).code)
+    owner.account = nil
+    for _ = 1, 100000 do account.balance = { account.balance } end
+    assert.equal("not_serialisable", select(2, phub.gen_server.get_state(pid)).code)
+    assert.is_true(phub.gen_server.stop(pid))
   end)
 
   it("fails without harm to its target", function()

@@ -8,6 +8,7 @@ local timestamp = require "phub.internal.timestamp"
 
 local MAX_HINTS = 3
 local NOT_FOUND = "no child, registered name or living pid %s was found; phub ps --processes lists them"
+local NOT_IN_HUB = "no child %s of a hub %s was found; phub ps lists the children of all hubs"
 local TIES = { { "links", "links" }, { "monitors", "monitors" }, { "monitored_by", "monitored by" },
   { "subscriptions", "subscriptions" } }
 
@@ -156,7 +157,9 @@ local function run(given, node)
   local is_shown = found.reports[1] or found.resting[1] and found.resting[1].waiting == "asleep"
   for _, gap in ipairs(found.gaps) do out.complain(gap) end
   if given.json then show_json(found) else show_text(found, query.root ~= nil) end
-  if not has_match then out.complain(NOT_FOUND:format(given[1])) end
+  if not has_match then
+    out.complain(given.hub and NOT_IN_HUB:format(given[1], given.hub) or NOT_FOUND:format(given[1]))
+  end
   if is_shown then return command.DONE end
   return found.is_unsure and command.UNREACHABLE or command.NO
 end
@@ -164,7 +167,7 @@ end
 return {
   summary = "shows what a process does, with its stack, state, messages, timers, links and supervised children",
   notes = [[
-TARGET is the id of a child, a registered name or a pid, on any node. The process is neither stopped nor woken.
+TARGET is the id of a child or a hub, a registered name or a pid, on any node. It is neither stopped nor woken.
 "..." marks what was left out of a large value, and --path shows such a part:
   phub inspect lobby --path 'state.players["ann lee"]'
   phub inspect lobby --path messages --skip 10

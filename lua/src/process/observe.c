@@ -66,20 +66,49 @@ static int set_taps(lua_State *L) {
 
 /* ---- get_state ------------------------------------------------------------------------------- */
 
+/* Replaces the value on the top by a copy in which objects are plain tables. The table at `copies`
+ * has the copy of each table so far. What cannot be sent, such as a cycle, is left to the reply to
+ * refuse. [-1, +1] */
+static void drop_metatables(lph_ctx *ctx, lua_State *L, int copies, int depth) {
+  if (!lua_istable(L, -1) || depth > PH_MAX_DEPTH) return;
+  luaL_checkstack(L, 6, NULL);
+  int original = lua_gettop(L);
+  bool keeps_methods = lph_table_kind(ctx, L, original) > LPH_KIND_PLAIN;
+  if (keeps_methods) return;
+  lua_pushvalue(L, original);
+  if (lua_rawget(L, copies) == LUA_TNIL) {
+    lua_pop(L, 1);
+    lua_newtable(L);
+    int copy = lua_gettop(L);
+    lua_pushvalue(L, original);
+    lua_pushvalue(L, copy);
+    lua_rawset(L, copies);
+    for (lua_pushnil(L); lua_next(L, original); lua_rawset(L, copy)) {
+      drop_metatables(ctx, L, copies, depth + 1);
+      lua_pushvalue(L, -2);
+      lua_insert(L, -2);
+    }
+  }
+  lua_replace(L, original);
+}
+
 /* (state) -> { state = state } */
 static int reply_with_state(lua_State *L) {
+  lua_newtable(L);
+  int copies = lua_gettop(L);
   lua_createtable(L, 0, 1);
   lua_pushvalue(L, 1);
+  drop_metatables(lph_get(L), L, copies, 0);
   lua_setfield(L, -2, "state");
   return 1;
 }
 
-bool lph_take_state_request(lua_State *L) {
+bool lph_take_state_request(lph_ctx *ctx, lua_State *L) {
   bool has_op = lua_getfield(L, -1, "op") == LUA_TSTRING;
   bool wants_state = has_op && strcmp(lua_tostring(L, -1), "state") == 0;
   lua_pop(L, 1);
   if (!wants_state) return false;
-  lua_pushcfunction(L, reply_with_state);
+  lph_pushfunction(ctx, L, reply_with_state);
   lua_replace(L, -4);
   return true;
 }

@@ -10,7 +10,7 @@ int lph_tap_callback(lua_State *L, const lph_task *t, int nargs);
 
 /* The callback, the state and an envelope are on the top. If the envelope is that of get_state,
  * replaces the callback by one that replies with the state, and returns true. */
-bool lph_take_state_request(lua_State *L);
+bool lph_take_state_request(lph_ctx *ctx, lua_State *L);
 
 extern const luaL_Reg lph_observe_functions[];
 

@@ -552,7 +552,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     lua_pop(L, 2);
     return -1;
   }
-  if (request && m->by_id && lph_is_envelope(ctx, L, -1) && !lph_take_state_request(L))
+  if (request && m->by_id && lph_is_envelope(ctx, L, -1) && !lph_take_state_request(ctx, L))
     return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
   if (m->cls != PH_C_CALL) return 2;
   lph_push_pid(L, m->ref);

@@ -1,4 +1,4 @@
--- Finds the processes of this node that a text stands for: a pid, the id of a child, or a registered name.
+-- Finds the processes of this node that a text stands for: a pid, the id of a child or a hub, or a registered name.
 local core = require "phub.core"
 
 local targets = {}
@@ -49,6 +49,9 @@ function targets.find(target, hub_id)
   local node, serial = targets.parse_pid(target)
   if node == core.node_self() then add(core.process_of_serial(serial)) end
   add(core.whereis(target))
+  for _, hub in ipairs(core.hubs()) do
+    if hub.hub_id == target then add(hub.pid) end
+  end
   return found
 end
 

@@ -149,8 +149,10 @@ local function open(work, item, most, skip, after)
 end
 
 -- In a large table, the key after which the entries from `skip` on follow.
+---@return any key
+---@return integer skipped  less than `skip` if a large table ends before
 local function key_before(value, skip)
-  if skip == 0 or not select(2, read_keys(value, nil, MAX_SORTED)) then return nil end
+  if skip == 0 or not select(2, read_keys(value, nil, MAX_SORTED)) then return nil, skip end
   local last, count = nil, 0
   local is_whole = paths.traverse(value, function(key)
     last = key
@@ -158,7 +160,7 @@ local function key_before(value, skip)
     return count == skip
   end)
   if not is_whole then error("the table has changed", 0) end
-  return last
+  return last, count
 end
 
 ---@param work phub.outline.work
@@ -193,8 +195,8 @@ function outline.of(value, path, options, cuts)
   end
   local root = add(work, value, path, options.depth or DEFAULT_DEPTH)
   if type(value) ~= "table" then return root end
-  core.undisturbed(function(after)
-    open(work, work.queue[1], options.is_brief and TABLE_ENTRIES or ROOT_ENTRIES, skip, after)
+  core.undisturbed(function(after, skipped)
+    open(work, work.queue[1], options.is_brief and TABLE_ENTRIES or ROOT_ENTRIES, skipped, after)
     for i = 2, math.maxinteger do
       if not work.queue[i] then return end
       open(work, work.queue[i], TABLE_ENTRIES, 0, nil)
