@@ -25,7 +25,7 @@ local queue_direct = core.queue_direct
 ---@field reading? phub.luv.reading  the last one
 ---@field held table[]  data that has come since it was stopped
 ---@field ended? boolean  the end of the stream waits to be told
----@field awaited? phub.future.object  of the last `await` for an event, which a close cancels
+---@field awaited? table<phub.future.object, true>  of each `await` for an event, which a close cancels; weak
 ---@field is_paused? boolean  luv does not read the stream while a callback waits, but the program has not stopped it
 
 local WEAK_KEYS = { __mode = "k" }
@@ -251,6 +251,12 @@ end
 -- What `await` waits for. It needs no coroutine, and so it may be waited for in a callback of the same handle.
 local Answer = { __call = function(self, ...) self.done:resolve(table.pack(...)) end }
 
+-- Only the last `await` gets the handle's next event, but a close has to end the earlier ones too.
+local function note_await(state, done)
+  state.awaited = state.awaited or setmetatable({}, WEAK_KEYS)
+  state.awaited[done] = true
+end
+
 -- A callback may also be a table that can be called.
 local function callback(value)
   if type(value) == "function" then return value end
@@ -292,7 +298,7 @@ local function caller(name, raw, is_method)
           changes(owner)
         end
       else
-        if state and getmetatable(args[i]) == Answer then state.awaited = args[i].done end
+        if state and getmetatable(args[i]) == Answer then note_await(state, args[i].done) end
         queue = state and queue_of(state, owner) or new_queue(owner.line)
         once = once + (again and 0 or 1)
         if starts and handle then

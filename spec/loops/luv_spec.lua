@@ -454,6 +454,19 @@ describe("phub.luv", function()
     end
   end))
 
+  it("ends every await for an event of a handle that is closed, and not only the last one", inside(function()
+    local timer, codes = uv.new_timer(), {}
+    for i = 1, 2 do
+      process.spawn(function() codes[i] = select(2, uv.await(uv.timer_start, timer, 600000, 0)) end)
+      inside.soon(function() return timer:is_active() end)
+      timer:stop()
+    end
+    collectgarbage()
+    timer:close()
+    inside.soon(function() return codes[1] and codes[2] end)
+    assert.same({ "ECANCELED", "ECANCELED" }, codes)
+  end))
+
   it("calls back for a handle that luv itself has made", inside(function()
     local timer, has_fired = require "luv".new_timer(), false
     uv.timer_start(timer, 1, 0, function() has_fired = true end)

@@ -99,7 +99,8 @@ end
 function loop.forget(handle)
   local state = handle.state
   state.owner.handles[handle] = nil
-  if state.awaited then state.awaited:resolve(false) end
+  if not state.awaited then return end
+  for done in pairs(state.awaited) do done:resolve(false) end
 end
 
 --- Closes a handle whose process has ended.
