@@ -404,12 +404,15 @@ function luv.new_thread(fn, ...)
   return schema.relay("new_thread", 0, uv.new_thread, fn, each(plain, select("#", ...), ...))
 end
 
+local IS_RUN_MODE = { default = true, once = true, nowait = true }
+
 --- Runs until nothing of the caller's process is active any more, or `stop` was called. Only the process waits.
 ---@param mode? "default"|"once"|"nowait"
 ---@return boolean?  whether something is left; nil in a callback
 ---@return string? err
 ---@return string? code
 function luv.run(mode)
+  if mode ~= nil and not IS_RUN_MODE[mode] then schema.argerror(1, "run", '"default", "once" or "nowait"', mode) end
   if core.in_callback() then return nil, "EALREADY: a callback cannot run the loop", "EALREADY" end
   local owner = own()
   stir()

@@ -598,6 +598,10 @@ describe("phub.luv", function()
     assert.same({ "EALREADY", "closed", "HELLO" }, seen)
   end))
 
+  it("refuses an unknown mode of run, as luv does", inside(function()
+    assert.error_matches(function() uv.run "no_wait" end, "bad argument #1 to 'run'")
+  end))
+
   it("gives way in a callback that yields, as in the process itself", inside(function()
     local timer, turns = uv.new_timer(), 0
     timer:start(1, 1, function()
