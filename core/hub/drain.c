@@ -140,6 +140,7 @@ static void count_results(ph_hub *h, ph_drain *d, const size_t departed[WHEREABO
   d->forced = forced < arrived ? forced : arrived;
   d->moved = arrived - d->forced;
   d->kept = count_held(h);
+  d->down = down;
   if (down)
     ph_logf(h->env, PH_LOG_WARN, "hub %s: the drain has ended, and %zu of its children run nowhere",
             h->id, down);
@@ -194,7 +195,7 @@ int ph_hub_drain(ph_hub *h, uint64_t due, ph_drain *d) {
   d->hub = h;
   d->due = due;
   d->over = false;
-  d->moved = d->forced = d->kept = 0;
+  d->moved = d->forced = d->kept = d->down = 0;
   ph_buf_init(&d->lost, h->env);
   d->left_before = h->moves.left;
   d->forced_before = h->moves.forced;

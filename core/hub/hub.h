@@ -143,6 +143,7 @@ typedef struct ph_drain {
   uint64_t due;
   size_t left_before, forced_before; /* ph_moves.left and .forced as it began */
   size_t moved, forced, kept; /* kept: no other node can run them; forced: they asked to stay */
+  size_t down;                /* they have left this node, and run nowhere */
   ph_buf lost; /* in done: the ids of the children that have lost their state, packed one by one */
   bool over;
   int err; /* in done. PH_EUNDRAINED: ph_hub_undrain was called */

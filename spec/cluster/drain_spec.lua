@@ -60,6 +60,23 @@ describe("a drained node", function()
     c[2].process:expect_error "alter is out of order"
   end)
 
+  it("makes `phub drain` count a child that runs nowhere, and exit with 1", function()
+    c = cluster.start(2):settle()
+    c[1]:eval [[ package.loaded.job = require "spec.support.counter" ]]
+    c[2]:eval [[ package.loaded.job = { start = function() phub.process.sleep(math.huge) end } ]]
+    c[2]:eval [[ assert(phub.drain "h") ]]
+    assert.equal("ok", c[1]:eval(START, 1, 1, "job"))
+    c[1]:eval [[ assert(phub.migrate_child("h", "c1", phub.node.self())) ]]
+    c[2]:eval [[ assert(phub.undrain "h") ]]
+    c:settle()
+    local command = os_process.script("lua/bin/phub", {
+      args = { "drain", c[1].name, "--timeout", "0", "--at", c[2].address }, env = { PHUB_COOKIE = cluster.cookie },
+    })
+    assert.equal(1, command:wait().code)
+    assert.equal("phub: hub h: 1 child runs nowhere; `phub ps` says which\n", command.errors)
+    c[1].process:expect_error "the drain has ended, and 1 of its children run nowhere"
+  end)
+
   it("moves children that ask to stay when its time is over, and keeps what no other node can run", function()
     c = cluster.start(2):settle()
     assert.equal("ok", c[1]:eval(START, 1, COUNT, "spec.support.stayer"))

@@ -17,7 +17,7 @@ return {
   notes = [[
 The node keeps running, and stays drained until you use --undo or restart it. FORCED counts children that were moved
 although they had asked to stay. KEPT counts children that no other node can run.
-Exits with 1 if children are left on the node or have lost their state, or if a hub could not be drained.]],
+Exits with 1 if children are left on the node, run nowhere or have lost their state, or if a hub could not be drained.]],
   arguments = "NODE",
   least = 1,
   asks = true,
@@ -40,7 +40,11 @@ Exits with 1 if children are left on the node or have lost their state, or if a 
     local code, kept = command.DONE, 0
     for _, result in ipairs(results) do
       kept = kept + (result.kept or 0)
-      if result.error or result.lost then code = command.NO end
+      if result.error or result.lost or result.down then code = command.NO end
+      if result.down then
+        local subject = result.down == 1 and "1 child runs" or result.down .. " children run"
+        out.complain(("hub %s: %s nowhere; `phub ps` says which"):format(result.hub, subject))
+      end
       for _, id in ipairs(result.lost or {}) do
         out.complain(("hub %s: child %s has lost its state"):format(result.hub, id))
       end

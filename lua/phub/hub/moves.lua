@@ -12,6 +12,7 @@ local moves = {}
 ---@field moved integer  children that have gone to other nodes
 ---@field forced integer  the same, though they had asked to stay (`process.stay`)
 ---@field kept integer  children that no other node can run
+---@field down? integer  children that have left this node and run nowhere, if there are any
 ---@field lost? string[]  the ids of the children that have lost their state, if there are any
 
 local TIMEOUT = 60000

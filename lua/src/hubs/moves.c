@@ -56,7 +56,7 @@ static void set_lost(lua_State *L, const ph_buf *ids) {
   lua_setfield(L, -2, "lost");
 }
 
-/* { moved=, forced=, kept=, lost= }, or nil, err */
+/* { moved=, forced=, kept=, down=, lost= }, or nil, err */
 static int make_counts(lua_State *L) {
   const ph_drain *d = &((moving *)lua_touserdata(L, 1))->is.drain;
   if (d->err) return lph_error(L, d->err, NULL);
@@ -64,6 +64,7 @@ static int make_counts(lua_State *L) {
   set_count(L, "moved", d->moved);
   set_count(L, "forced", d->forced);
   set_count(L, "kept", d->kept);
+  if (d->down > 0) set_count(L, "down", d->down);
   if (ph_buf_size(&d->lost) > 0) set_lost(L, &d->lost);
   return 1;
 }
