@@ -278,6 +278,8 @@ ph_bytes *ph_row_metadata(const ph_row *r); /* a packed map, NULL: {} */
 bool ph_row_instance(ph_hub *h, const ph_row *r, size_t i, ph_pid *pid, const ph_nodeent **node);
 /* Does this node hold the child? It runs here, is being started, or waits. */
 bool ph_row_is_here(const ph_row *r);
+/* True if this node has requested the child's start, and no node holds the child yet. */
+bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n);
 /* a local instance first, else by node name; 0: none */
 ph_pid ph_row_pid(ph_hub *h, const ph_row *r);
 /* "backoff", "moving", "partitioned", "node_down", "state", "asleep"; NULL: it runs */

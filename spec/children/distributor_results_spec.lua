@@ -290,6 +290,22 @@ describe("children_terminate", function()
     end)
   end
 
+  for name, options in pairs { single = {}, replicated = { factor = 2 }, database = { storage = DATABASE } } do
+    it("follows a start that the same node has just requested: " .. name, function()
+      local cluster <close> = new_cluster(2, options)
+      cluster[1]:run(start)
+      local holder = find_holder(cluster)
+      holder:run(function() assert(phub.stop_child("h", "a", { awaitable = true }):await():format()) end)
+      cluster:settle()
+      assert.equal("ok", holder:run(function()
+        assert(phub.start_child("h", package.loaded.seat.spec "a"))
+        return terminate()
+      end))
+      cluster:sleep(5000)
+      assert.equal(options.factor, holder:run(count_instances))
+    end)
+  end
+
   local function is_listed(pid, factor)
     local spec, instances = phub.child_lookup("h", "a")
     for _, listed in pairs(instances or {}) do

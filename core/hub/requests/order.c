@@ -78,6 +78,12 @@ bool ph__is_starting(ph_hub *h, const char *id, size_t n) {
   return find(h, &(query){NULL, id, n, STARTS}) != NULL;
 }
 
+bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n) {
+  const ph_row *r = ph__row_find(h, id, n);
+  bool is_held = r && r->live && (r->child || r->facts);
+  return !is_held && ph__is_starting(h, id, n);
+}
+
 bool ph__is_stopping(ph_hub *h, const char *id, size_t n) {
   const ph_row *r = ph__row_find(h, id, n);
   for (const ph_req *q = r ? r->reqs : NULL; q; q = q->next_of_row)

@@ -41,6 +41,21 @@ local function let_depart(self, migration, ids, timeout)
   end
 end
 
+--- An earlier start from this node goes first, because it decides whether the child is here.
+---@param self phub.termination
+---@param ids string[]
+---@param deadline number
+local function await_placements(self, ids, deadline)
+  local ms = PAUSES.first
+  for _, id in ipairs(ids) do
+    while core.child_is_being_placed(self.hub, id) and process.now() < deadline do
+      process.sleep(ms)
+      ms = PAUSES:after(ms)
+    end
+    if core.child_is_being_placed(self.hub, id) then self.results[id] = LATE end
+  end
+end
+
 --- Ends the replicas, and returns the ids of the other children that are here.
 ---@param self phub.termination
 ---@param ids string[]
@@ -116,8 +131,9 @@ function terminate.here(hub, ids, options, timeout)
   local self = { hub = hub, results = {}, pids = {}, ended = {} }
   local migration = departures.current(hub)
   if migration then let_depart(self, migration, ids, timeout) end
-  local singles = end_replicas(self, ids, migration and migration.given or {})
   local deadline = process.now() + timeout
+  if not migration then await_placements(self, ids, deadline) end
+  local singles = end_replicas(self, ids, migration and migration.given or {})
   local err = singles[1] and stop(self, singles, options)
   if err then return nil, err end
   await_exits(self, deadline)

@@ -402,6 +402,15 @@ static int child_is_here(lua_State *L) {
   return 1;
 }
 
+/* child_is_being_placed(hub, id) -> has this node requested its start, while no node holds it? */
+static int child_is_being_placed(lua_State *L) {
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  size_t n;
+  const char *id = lph_id_arg(L, 2, &n);
+  lua_pushboolean(L, hub && lph_id_fits(n) && ph_hub_is_placing(hub->h, id, n));
+  return 1;
+}
+
 /* child_belongs_here(hub, id) -> would the distribution strategy start such a child on this node?
  */
 static int child_belongs_here(lua_State *L) {
@@ -497,6 +506,7 @@ const luaL_Reg lph_list_functions[] = {{"process_list", process_list},
                                        {"process_registry", process_registry},
                                        {"children_on", children_on},
                                        {"child_is_here", child_is_here},
+                                       {"child_is_being_placed", child_is_being_placed},
                                        {"child_belongs_here", child_belongs_here},
                                        {"instance_end", instance_end},
                                        {"repeat_row", repeat_row},
