@@ -17,7 +17,7 @@ return {
   notes = [[
 The node keeps running, and stays drained until you use --undo or restart it. FORCED counts children that were moved
 although they had asked to stay. KEPT counts children that no other node can run.
-Exits with 1 if children are left on the node, run nowhere or have lost their state, or if a hub could not be drained.]],
+Exits with 1 if children are left on the node, are down or have lost their state, or if a hub could not be drained.]],
   arguments = "NODE",
   least = 1,
   asks = true,
