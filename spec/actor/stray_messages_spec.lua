@@ -1,5 +1,6 @@
 -- Tempting mistakes with messages in actors are harmless, or get an error or a warning that names them.
 local actor = require "phub.actor"
+local gen_server = require "phub.gen_server"
 local phub = require "phub"
 local process = require "phub.process"
 local testing = require "phub.testing"
@@ -23,6 +24,16 @@ local function declare()
   function Desk.listen(_, has_match)
     process.register "desk"
     return receive(has_match, 5000)
+  end
+  function Desk.begin_serving() actor.task "serve" end
+  function Desk.tasks.serve(desk)
+    assert(desk:set(actor.step("serve", function()
+      process.register "task"
+      local cast = process.receive(function(message) return message[1] == "$gen_cast" end, 5000)
+      local call = process.receive(function(message) return message[1] == "$gen_call" end, 5000)
+      if call then gen_server.reply(call[2], "thanks") end
+      return cast and cast[2]
+    end)))
   end
   function Desk:subscribe() self.value = topic.subscribe "news" end
   function Desk.join()
@@ -78,6 +89,20 @@ describe("process.receive", function()
       assert.is_true(is_answered)
     end)
   end
+
+  it("offers a match function the calls and casts that the program sends to the process", function()
+    local cluster <close> = start()
+    local reply, cast = cluster[1]:run(function()
+      assert(actor "desk" "d":begin_serving())
+      process.sleep(500)
+      assert(gen_server.cast("task", "approved"))
+      local reply = gen_server.call("task", "hello")
+      process.sleep(500)
+      return reply, actor "desk" "d":get()
+    end)
+    assert.equal("thanks", reply)
+    assert.equal("approved", cast)
+  end)
 end)
 
 describe("an actor", function()

@@ -210,19 +210,13 @@ static ph_msg *take(const lph_proc *lp, const lph_task *t) {
   return m;
 }
 
-static bool is_actor(const lph_proc *lp) {
-  return lp->foreign && PH_CONTAINER(lp->foreign, lph_rare, foreign)->is_actor;
-}
-
 static bool waits_for_callback(const lph_proc *lp, const ph_msg *m) {
-  if (m->cls == PH_C_CALL || m->cls == PH_C_CAST) return is_actor(lp);
   if (m->cls == PH_C_STOP) return lp->module != NULL;
   return m->cls == PH_C_MARK || m->cls == PH_C_TIMER || m->cls == PH_C_SAVE || ph_msg_hands_over(m);
 }
 
-/* What a hub asks of a server, its timers, its stop, and the calls and casts of an actor wait until
- * the callback that receives here is over. Another process has handled all that it has looked at
- * when it receives again. */
+/* What a hub asks of a server, its timers and its stop wait until the callback that receives here
+ * is over. Another process has handled all that it has looked at when it receives again. */
 static ph_msg *next_message(lph_proc *lp, lph_task *t) {
   ph_msg *m;
   while ((m = ph_unread(lp->p, lph_scanned(lp, t)))) {
@@ -247,6 +241,14 @@ static bool is_envelope(lua_State *L, lph_ctx *ctx, ph_msg *m) {
   return is_one;
 }
 
+/* True for a call or cast that an actor's receive must leave alone. Those for its methods are sent
+ * to its id. A match function may still ask for one that the program has sent to the process. */
+static bool is_for_method(const lph_proc *lp, const ph_msg *m, bool has_match) {
+  bool is_request = m->cls == PH_C_CALL || m->cls == PH_C_CAST;
+  if (!is_request || !PH_CONTAINER(lp->foreign, lph_rare, foreign)->is_actor) return false;
+  return m->by_id || !has_match;
+}
+
 enum { NO_MESSAGE = -1, SLICE_OVER = -2 };
 
 /* The number of results, or one of the above. Preemption cannot stop a match function, so it takes
@@ -256,7 +258,7 @@ static int scan_mailbox(lua_State *L, lph_ctx *ctx, lph_task *t, bool pauses) {
   bool match = !lua_isnil(L, 1);
   for (ph_msg *m; lp->p && (m = next_message(lp, t));) {
     if (stops(lp, m)) return stop_now(L, lp, take(lp, t));
-    if (lp->has_records && is_envelope(L, ctx, m)) {
+    if (lp->has_records && (is_for_method(lp, m, match) || is_envelope(L, ctx, m))) {
       t->scan = m;
       continue;
     }
