@@ -255,6 +255,10 @@ describe("actor.wait", function()
     assert.matches("did you mean decision", scene.told[3])
     assert.matches("does not work inside a step", scene.told[4])
     assert.matches("works only in a task", scene:call "wait_in_method")
+    for _, name in ipairs { "wait", "map" } do
+      local outside = scene.cluster[1]:run(function() return select(2, pcall(actor[name])) end)
+      assert.matches(("actor.%s works only inside a task"):format(name), outside, 1, true)
+    end
   end)
 
   it("is shown by phub why, with its deadline", function()
@@ -329,6 +333,7 @@ describe("phub check", function()
       function Doc:begin() self.task = actor.task "review" end
       function Doc:decision() end
       function Doc:other() end
+      function Doc:plain() end
       function Doc.tasks.review() actor.wait(%d, %q) end ]]):format(ms, reader))
   end
 
@@ -343,5 +348,7 @@ describe("phub check", function()
     report = checked.report(program(DAY, "other"), backup)
     assert.equal(1, report.code)
     assert.matches("the journal has the wait for .-decision.- where the code has the wait for .-other", report.text)
+    report = checked.report(program(DAY, "plain"), backup)
+    assert.matches("doc:plain is no reader: add it to the option reads", report.text)
   end)
 end)

@@ -49,6 +49,7 @@ function context.is_instance(state) return getmetatable(state) == Instance end
 
 -- The functions of phub.actor that a task may use. The others would act on its hidden actor.
 local IN_TASKS = { name = true, caller = true, step = true, map = true, emit = true, changed = true, wait = true }
+local ONLY_IN_TASKS = { map = true, wait = true }
 
 --- The instance whose method or task is running; nil outside methods and inside steps.
 ---@return phub.actor.instance?
@@ -76,7 +77,8 @@ function context.reader() return once.subject "reader" end
 function context.expect(what, allows_step)
   local instance, is_in_step = once.server()
   if getmetatable(instance) ~= Instance then
-    local reader = context.reader() or mistakes.raise("actor.%s works only inside a method of an actor", what)
+    local place = ONLY_IN_TASKS[what] and "a task, and not in another process" or "a method of an actor"
+    local reader = context.reader() or mistakes.raise("actor.%s works only inside %s", what, place)
     if not allows_step then mistakes.raise("actor.%s does not work in a reader, which changes nothing", what) end
     return reader --[[@as phub.actor.instance]]
   end

@@ -29,6 +29,8 @@ local SAFE_PARTS = {
   "^stack overflow",
   '^[%a.: ]*actor type [%w_-]+ has no %a+ "[%w_]+"',
   "^actor%.[%a_]+ works only inside a method",
+  "^actor%.[%a_]+ works only inside a task",
+  "^actor%.wait: [%w_-]+:[%w_]+ is no reader: add it to the option reads",
   "^actor%.[%a_]+: %a+ expected",
   "^[%w_]+ is both a field and a method",
   "^the state of an actor must be a table",
