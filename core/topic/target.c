@@ -97,8 +97,9 @@ ph__transfer *ph__target_begin(ph_topics *ts, ph_pid target, ph_pid relay) {
   return x;
 }
 
-/* The relay has these messages too, unless the source has handled them. */
-static void discard_unread(const ph__transfer *x, ph_proc *p) {
+/* Takes the unread messages of the moving subscriptions out of the mailbox. A relay has them too,
+ * unless the source has handled them. Without a relay they are held, to follow `topic_missed`. */
+static void withdraw_unread(const ph__transfer *x, ph_proc *p, bool has_relay) {
   ph__parsed event;
   for (ph_msg *before = NULL, *m; (m = before ? before->next : p->mailbox.head);) {
     const ph__own *o =
@@ -107,6 +108,7 @@ static void discard_unread(const ph__transfer *x, ph_proc *p) {
       before = m;
       continue;
     }
+    if (!has_relay) ph__transfer_hold(o->moving, event.value ? m->value : NULL, event.missed);
     ph_msg_free(p->sys, ph_recv_at(p, before));
     p->taken++;
   }
@@ -158,10 +160,9 @@ static int take_subscriptions(ph_topics *ts, ph_proc *p, ph__packed *from) {
   if (!x) return PH_ENOMEM;
   int err = 0;
   while (!err && from->count > 0) err = take_subscription(x, p, from);
-  if (!err && ph__target_request(x))
-    discard_unread(x, p);
-  else
-    ph__target_finish(x);
+  bool has_relay = !err && ph__target_request(x);
+  withdraw_unread(x, p, has_relay);
+  if (!has_relay) ph__target_finish(x);
   return err;
 }
 
