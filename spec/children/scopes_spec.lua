@@ -187,3 +187,20 @@ describe("the count of a child's failures", function()
     assert.same({ 4, 8, 16 }, cluster[1]:run(fail_now_and_then, 2000, 20000, "crash"))
   end)
 end)
+
+describe("a child that has never saved, and is being stopped", function()
+  for _, name in ipairs { "save", "saved" } do
+    it(("gets an error from process.%s, and ends"):format(name), function()
+      local cluster <close> = new_cluster(3)
+      local events = cluster[1]:run(function()
+        local server = package.loaded.server
+        function server.terminate() table.insert(server.events, select(2, phub.process[name](1)).code) end
+        server.start_here { shutdown = "infinity" }
+        assert(phub.stop_child("h", "c"))
+        phub.process.sleep(1000)
+        return server.events
+      end)
+      assert.same({ "exit" }, events)
+    end)
+  end
+end)

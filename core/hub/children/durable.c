@@ -155,8 +155,10 @@ bool ph__reads_in_vain(const ph_child *c) {
   return s && s->readers && cannot_claim(c);
 }
 
-/* Only a handle that was fenced before it opened is opened again for the same instance. */
+/* Only a handle that was fenced before it opened is opened again for the same instance.
+ * The claim of a start that has ended may never be decided. */
 static bool has_lost_register(const ph_saver *s) {
+  if (s->handle.state == PH_HANDLE_OPENING) return ph__is_ended(s->handle.hub, s->handle.num);
   if (s->handle.state == PH_HANDLE_FENCED) return s->was_open;
   return s->handle.state == PH_HANDLE_SUPERSEDED || s->handle.state == PH_HANDLE_DELETED;
 }
