@@ -196,6 +196,23 @@ describe("a timer that a migration sets in place of a suspended one", function()
       end)
     end
   end
+
+  local UNRELATED_MIGRATION = "state_version = 2, migrate_state = function() end"
+  for behind_ms, options in pairs { [30 * SECOND] = UNRELATED_MIGRATION, [HOUR] = "" } do
+    it(("is not assumed if 0.8.0 has fired a timer with its clock %d ms behind"):format(behind_ms), function()
+      local folder, first = folders.new(), 'actor.after(60000, "poll")'
+      local cluster <close> = testing.cluster { nodes = 1, time = FRIDAY,
+        actors = write(folder .. "/1.lua", "", first, AS_0_8_0 .. 'error "a bug"') }
+      cluster[1]:run(function() assert(actor "feed" "f":begin()) end)
+      cluster[1]:kill()
+      cluster[1]:set_time(FRIDAY - behind_ms)
+      cluster[1]:start()
+      cluster:sleep(2 * MINUTE)
+      cluster:deploy(write(folder .. "/2.lua", options, first, ""))
+      cluster:sleep(2 * HOUR)
+      assert.equal(1, cluster[1]:run(function() return actor "feed" "f":count() end))
+    end)
+  end
 end)
 
 describe("an actor", function()

@@ -810,8 +810,8 @@ static void push_ms(lua_State *L, uint64_t ms) {
     lua_pushinteger(L, (lua_Integer)ms);
 }
 
-/* running_timer(name) -> its interval in ms or 0, its note, and when it is due by the wall clock;
- * nothing if it does not run */
+/* running_timer(name) -> its interval in ms or 0, its note, when it is due by the wall clock, and
+ * the ms that it was set for; nothing if it does not run */
 static int running_timer(lua_State *L) {
   check_name(L);
   lph_proc *lp = check_server(L);
@@ -821,7 +821,8 @@ static int running_timer(lua_State *L) {
   lua_pushinteger(L, (lua_Integer)(r->every / PH_MS(1)));
   (void)push_note(L, lua_gettop(L) - 1, 1);
   push_ms(L, wall_of(lp, r));
-  return 3;
+  push_ms(L, r->length);
+  return 4;
 }
 
 /* timer_unpack(packed) -> the fields of a saved timer. It is no ordinary value, since "never"

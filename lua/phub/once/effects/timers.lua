@@ -51,17 +51,20 @@ function timers.change(self, run, change, ...)
 end
 
 -- When the journal's timer has fired; nil if a migration has cancelled or replaced it since.
+---@param self phub.once.instance
 ---@param message phub.once.input
 ---@return integer?
-local function firing_time(message)
-  local _, note, due = core.server_running_timer(message.timer)
+local function firing_time(self, message)
+  local _, note, due, length = core.server_running_timer(message.timer)
   if not due then return nil end
   local began = message.notes and message.notes[0]
   if message.due then return due == message.due and (began or due) or nil end
   -- 0.8.0 has not recorded the due time, and 0.4.0 not the beginning. The note of a cron schedule has its due time.
   local has_same_note = note ~= nil and note == core.once_unpack(message.body)[3]
-  local is_later = due > (began or core.wall()) + CLOCK_SKEW_MS
-  if has_same_note or not is_later then return began or due end
+  -- A later due time proves nothing: on a node whose clock is behind, a restored timer fires before that time.
+  local is_set_later = due - length > (began or core.wall()) + CLOCK_SKEW_MS
+  local is_replaced = self.module.migrate_state and is_set_later and not has_same_note
+  if not is_replaced then return began or due end
 end
 
 --- Precedes a replay. The timer that has begun the journal is still saved as due, and must not fire again.
@@ -70,7 +73,7 @@ function timers.begin_replay(self)
   local message = self.journal.head.message
   self.journal.replayed_at = core.wall()
   if not message.timer then return end
-  local fired_at = firing_time(message)
+  local fired_at = firing_time(self, message)
   self.host.timer_replayed(self.state, core.once_unpack(message.body), fired_at)
   if fired_at then core.once_skip_timer(message.timer, fired_at) end
 end
