@@ -106,7 +106,8 @@ describe("editors know", function()
   it("the options of hubs, starts and stops", function()
     assert.same(names(read "lua/phub/hub/config.lua":match "local rules = (%b{})", "\n  ([%w_]+) ="),
       fields("lua/phub/hub/config.lua", "phub.config"))
-    local options = read "lua/src/arguments/options.c"
+    -- Only phub can pass the option `redistribution`.
+    local options = read("lua/src/arguments/options.c"):gsub('strcmp%(key, "redistribution"%)', "")
     assert.same(names(options, 'strcmp%(key, "([%w_]+)"%)'), fields("lua/phub/hub/functions.lua", "phub.start_options"))
   end)
 

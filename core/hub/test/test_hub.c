@@ -232,11 +232,12 @@ static void rollback_stops_what_had_started(void **state) {
   (void)state;
   hs *s = hs_world(8, 3);
   hs_op a, b;
-  hs_start_all(s, 0, 3, 1, "ok");
-  hs_ms(s, 10);
-  hs_options.check_existing = false;
+  hs_op earlier; /* it wins, so that one start of the batch fails */
+  assert_int_equal(hs_start(s, 1, &earlier, 3, 1, "ok", "permanent"), 0);
   hs_options.rollback = true;
   assert_int_equal(hs_start(s, 1, &a, 0, 20, "ok", "permanent"), 0);
+  hs_op_wait(s, &earlier, 5000);
+  hs_op_end(&earlier);
   hs_op_wait(s, &a, 5000);
   assert_true(ph_op_rolled_back(a.op));
   assert_int_equal(a.failed, 1);
@@ -245,7 +246,6 @@ static void rollback_stops_what_had_started(void **state) {
   hs_op_wait(s, &b, 5000);
   assert_false(ph_op_rolled_back(b.op));
   hs_op_end(&b);
-  hs_options.check_existing = true;
   hs_options.rollback = false;
   hs_rest(s, 6);
   hs_free(s);
