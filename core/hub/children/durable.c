@@ -155,10 +155,19 @@ bool ph__reads_in_vain(const ph_child *c) {
   return s && s->readers && cannot_claim(c);
 }
 
-/* Only a handle that was fenced before it opened is opened again for the same instance.
- * The claim of a start that has ended may never be decided. */
+/* A claim may never be decided if its start has ended, or if the child already runs elsewhere. */
+static bool is_claim_too_late(const ph_saver *s) {
+  const ph_child *c = s->child;
+  if (ph__is_ended(c->hub, s->handle.num)) return true;
+  if (c->state != PH_CH_STOPPING) return false;
+  for (const ph_fact *f = c->row->facts; f; f = f->next)
+    if (f->owner != &c->hub->self && f->state == PH_FACT_RUNNING) return true;
+  return false;
+}
+
+/* Only a handle that was fenced before it opened is opened again for the same instance. */
 static bool has_lost_register(const ph_saver *s) {
-  if (s->handle.state == PH_HANDLE_OPENING) return ph__is_ended(s->handle.hub, s->handle.num);
+  if (s->handle.state == PH_HANDLE_OPENING) return is_claim_too_late(s);
   if (s->handle.state == PH_HANDLE_FENCED) return s->was_open;
   return s->handle.state == PH_HANDLE_SUPERSEDED || s->handle.state == PH_HANDLE_DELETED;
 }

@@ -138,6 +138,17 @@ static void a_new_spec_waits_for_the_claim_of_a_moved_child(void **state) {
   conclude();
 }
 
+static void a_first_save_does_not_outlast_a_hot_move(void **state) {
+  (void)state;
+  enum { HOT_WITH_INFINITE_SHUTDOWN = 18 };
+  int points = play(&(pairs_plan){.config = HOT_WITH_INFINITE_SHUTDOWN}).points;
+  for (int point = 0; point <= points; point++)
+    (void)play(&(pairs_plan){.config = HOT_WITH_INFINITE_SHUTDOWN,
+                             .count = 1,
+                             .steps = {{event_named("first_save"), point}}});
+  conclude();
+}
+
 static void the_given_history_keeps_the_rules(void **state) {
   (void)state;
   replay(getenv("HISTORY"));
@@ -147,7 +158,8 @@ static void the_given_history_keeps_the_rules(void **state) {
 int main(void) {
   const struct CMUnitTest sample[] = {
       cmocka_unit_test(sampled_histories_keep_the_rules),
-      cmocka_unit_test(a_new_spec_waits_for_the_claim_of_a_moved_child)};
+      cmocka_unit_test(a_new_spec_waits_for_the_claim_of_a_moved_child),
+      cmocka_unit_test(a_first_save_does_not_outlast_a_hot_move)};
   const struct CMUnitTest all[] = {cmocka_unit_test(all_pairs_of_one_configuration_keep_the_rules)};
   const struct CMUnitTest one[] = {cmocka_unit_test(the_given_history_keeps_the_rules)};
   signal(SIGABRT, name_aborted_history);
