@@ -57,9 +57,11 @@ void ph__peers_sweep(ph_hub *h) {
   }
   size_t replaced = count_replaced(h);
   PH_EACH_SAFE(ph_peer, p, &all->all, all) {
+    bool has_expired = now - p->named_at >= PH_MS(UNNAMED_MS);
+    if (has_expired && ph__is_dead(p)) ph__peer_expire_release(p);
     if (is_recently_replaced(p, &replaced)) continue;
     if (p->life == PH_PEER_FORGOTTEN && forgotten-- <= FORGOTTEN_MOST) continue;
-    if (now - p->named_at >= PH_MS(UNNAMED_MS) && !h->durable.writers.claiming) ph__peer_drop(h, p);
+    if (has_expired && !h->durable.writers.claiming) ph__peer_drop(h, p);
   }
 }
 

@@ -58,6 +58,10 @@ void ph__peer_swept(ph_peer *p, bool is_named, uint64_t now) {
   if (is_named) p->named_at = now;
 }
 
+void ph__peer_expire_release(ph_peer *p) {
+  p->last_release = 0;
+}
+
 enum { PLACEHOLDER_SIZE = 32 };
 
 static size_t write_placeholder(char name[PLACEHOLDER_SIZE], uint64_t id) {

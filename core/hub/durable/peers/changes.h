@@ -13,6 +13,8 @@ void ph__peer_departs(ph_hub *h, ph_peer *p, bool is_lost);
 void ph__peers_review_split(ph_hub *h);
 void ph__peer_bury(ph_hub *h, ph_peer *p, ph_peer_life life);
 void ph__peer_swept(ph_peer *p, bool is_named, uint64_t now);
+/* Only the death of the peer is still of interest, so no upgrade waits for it any longer. */
+void ph__peer_expire_release(ph_peer *p);
 /* The peer with an id that the roster or a claim names. If no node has told its name, it gets a
  * placeholder, by which the operator can forget it. NULL: no memory. */
 ph_peer *ph__peer_ensure(ph_hub *h, uint64_t id);

@@ -151,6 +151,24 @@ static void an_old_node_with_a_new_disk_counts_before_all_have_met_it(void **sta
   sc_free(s);
 }
 
+static void a_replaced_storage_does_not_hold_up_the_upgrade_for_good(void **state) {
+  (void)state;
+  enum { ELEVEN_MINUTES_MS = 660000 };
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  restart_behind(s, "2", 1);
+  sc_found(s);
+  sc_crash(s, "2");
+  hs_disk_wipe(&s->w->n[2].disk);
+  sc_restart(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_crash(s, "2");
+  snprintf(s->w->n[2].name, sizeof s->w->n[2].name, "renamed@sim");
+  sc_restart(s, "2");
+  hs_ms(s->w, ELEVEN_MINUTES_MS);
+  assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE));
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_gate_is_closed_only_by_members_before_its_release),
@@ -161,6 +179,7 @@ int main(void) {
       cmocka_unit_test(a_member_is_put_out_when_the_requirement_arrives_after_it),
       cmocka_unit_test(a_minority_cannot_require_a_release),
       cmocka_unit_test(an_old_node_with_a_new_disk_counts_before_all_have_met_it),
+      cmocka_unit_test(a_replaced_storage_does_not_hold_up_the_upgrade_for_good),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
