@@ -51,17 +51,24 @@ static void look_at_unattended(ph_hub *h) {
     ph__row_dirty(h, reg->row);
 }
 
+/* May be this node. The dead are left out, since many of them may be remembered. */
+static ph_peer *random_living_peer(ph_hub *h) {
+  size_t living = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) living += !ph__is_dead(p);
+  PH_ASSERT(living > 0);
+  uint64_t skipped = ph_random64(h->env) % living;
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all)
+    if (!ph__is_dead(p) && skipped-- == 0) return p;
+  return h->durable.peers.self;
+}
+
 /* A message may have been lost without a greeting to follow: tables are compared now and then. */
 void ph__durable_tick(ph_hub *h) {
-  const ph_peers *all = &h->durable.peers;
   look_at_unattended(h);
   if (!h->durable.roster.number || h->self.leaving) return;
   if (h->durable.founding.load.step == PH_LOAD_NONE) ph__peers_sweep(h); /* loaders must stay */
-  uint32_t slot = (uint32_t)(ph_random64(h->env) % all->slots);
-  PH_EACH(ph_peer, p, &all->all, all) {
-    if (p->slot != slot || p == all->self) continue;
-    ph__peer_expire_digest(p, h->durable.registers.top);
-  }
+  ph_peer *p = random_living_peer(h);
+  if (p != h->durable.peers.self) ph__peer_expire_digest(p, h->durable.registers.top);
   ph__membership_changed(h);
 }
 

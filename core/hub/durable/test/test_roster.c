@@ -164,6 +164,25 @@ static void a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes(void **st
   sc_free(s);
 }
 
+static void dead_peers_take_no_turns_in_the_comparison_of_tables(void **state) {
+  (void)state;
+  enum { DEAD_PEERS = 64, TICKS = 300 };
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  ph_hub *h = s->w->n[0].hub;
+  for (uint64_t id = 1; id <= DEAD_PEERS; id++)
+    ph__peer_bury(h, ph__peer_ensure(h, id), PH_PEER_DEAD);
+  ph_peer *member = ph__peer(h, s->w->n[1].hub->durable.peers.self->status.id);
+  int comparisons = 0;
+  for (int i = 0; i < TICKS; i++) {
+    ph__peer_settle_pull(member);
+    ph__durable_tick(h);
+    comparisons += member->pull_due;
+  }
+  assert_in_range(comparisons, TICKS / 6, TICKS / 2);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_later_proposer_completes_the_accepted_roster),
@@ -173,6 +192,7 @@ int main(void) {
       cmocka_unit_test(a_stopped_child_stays_deleted_after_its_tombstone_is_purged),
       cmocka_unit_test(a_leaving_node_waits_until_its_replicas_have_moved),
       cmocka_unit_test(a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes),
+      cmocka_unit_test(dead_peers_take_no_turns_in_the_comparison_of_tables),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
