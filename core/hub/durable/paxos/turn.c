@@ -81,13 +81,10 @@ static void keep_writing(ph_hub *h, ph_writer *w) {
     ph__write_send(h, w);
 }
 
-static bool is_claim_outdated(ph_hub *h, const ph_writer *w) {
-  if (w->attempt->roster != h->durable.roster.number) return true;
-  return ph__is_held_up(h, w) && ph__has_better_pair(h, w);
-}
-
 /* Only a commit drops claims, and each purge changes the roster. So a blocked writer asks for the
- * same epoch again, or its claims would pile up on every voter. Nothing was written under it. */
+ * same epoch again, or its claims would pile up on every voter. Nothing was written under it.
+ * This needs a new roster, by which late grants are told apart. They leave out the copies that the
+ * earlier attempt had been offered, and has freed. */
 static void renew_claim(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_WAITS);
   w->may_repeat = w->handle->blocked && ph__is_strict(h);
@@ -112,8 +109,10 @@ static void advance(ph_hub *h, ph_writer *w) {
     claim_anew(h, w);
   else if (w->step == PH_WRITER_WRITES)
     keep_writing(h, w);
-  else if (is_claim_outdated(h, w))
+  else if (w->attempt->roster != h->durable.roster.number)
     renew_claim(h, w);
+  else if (ph__is_held_up(h, w) && ph__has_better_pair(h, w))
+    claim_anew(h, w);
   else if (!ph__is_behind(h))
     keep_claiming(h, w);
 }
