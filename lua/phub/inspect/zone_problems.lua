@@ -50,7 +50,8 @@ zone_problems.zone_majority = {
 ---@type phub.problem.kind
 zone_problems.zone_needed = {
   name = "zone_needed", severity = "warning",
-  advice = "Start each absent node. If one is gone for good, run `phub forget NODE` and lower the cluster size.",
+  advice = "Start each absent node. If one is gone for good, run `phub forget NODE` and lower the cluster size. " ..
+    "A lower size applies once all nodes have it.",
   find = function(facts, report)
     local zones = facts.zones
     if not zones or not zone.name or is_dominant(zones) or facts.partitioned then return end
