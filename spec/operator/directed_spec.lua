@@ -187,7 +187,7 @@ describe("a node with the only copy of some states", function()
 
     local code, text = forget(gone, "--dry-run")
     assert.equal(1, code)
-    assert.matches("only copy of 0 states\nit shares %d+ states with other nodes that are absent\n$", text)
+    assert.matches("only copy of 0 states\nit shares %d+ states with other nodes that are absent\n", text)
     assert.same({ 0, "" }, { forget(gone) })
     site:stop(holder)
     local count = site.cluster:log():match "this node leaves with the only copy of (%d+) states. Start it again"
@@ -197,6 +197,31 @@ describe("a node with the only copy of some states", function()
     assert.same({ 1, tonumber(count) }, { code, require "phub.json".decode(text).only_copies })
     assert.same({ 0, "phub: " .. warning }, { forget(holder) })
     assert.matches("only copy of 0 states", (select(2, forget(holder, "--dry-run"))))
+  end)
+
+  it("fails the dry run of a node that has missed the creation of those states", function()
+    local site <close> = new_site { size = 3, counters = 1 }
+    local stale, second, third = table.unpack(site.members)
+    for _, node in ipairs { second, third } do -- so that the stale node has a copy of every state that it knows
+      site:stop(node)
+      site:sleep(20000)
+      site:start(node)
+      site:await_ready(node)
+    end
+    site:kill(stale)
+    site:call(second, { 1, 1, 1, 1 })
+    site:kill(second)
+    site:kill(third)
+    site:start(stale)
+    site:sleep(5000)
+    for _, node in ipairs { second, third } do
+      local code, text = site.phub(stale, { "forget", node.name, "--dry-run" })
+      assert.equal(1, code)
+      assert.matches("may have states that no running node knows of", text)
+      code, text = site.phub(stale, { "forget", node.name, "--dry-run", "--json" })
+      assert.same({ 1, true }, { code, require "phub.json".decode(text).may_have_more })
+      site:run(stale, { "forget", node.name })
+    end
   end)
 
   it("leaves silently as the last node, and so do the nodes before it", function()
