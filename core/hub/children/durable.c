@@ -359,13 +359,16 @@ bool ph__is_fenced(const ph_child *c) {
 
 /* A child that saves cannot overlap: the next instance must read what this one saves last.
  * Nor can one that may end by itself and still waits for its row. The next instance could claim
- * the row first, and this one could then not commit its end. */
+ * the row first, and this one could then not commit its end.
+ * Only the row shows whether a child that has just arrived has saved before. */
 bool ph__may_overlap(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
   bool holds_row = s && s->handle.state == PH_HANDLE_OPEN;
   bool awaits_row = c->hub->directory->needs_handle(c->spec) && !holds_row;
   bool may_end = c->spec->restart != PH_RESTART_PERMANENT;
-  return !ph__may_save(c) && (!may_end || !awaits_row || PH_BROKEN(END_WITHOUT_ROW));
+  bool is_claiming = s && s->handle.state == PH_HANDLE_OPENING && !s->handle.blocked;
+  bool needs_row = awaits_row && (may_end || is_claiming) && !PH_BROKEN(END_WITHOUT_ROW);
+  return !ph__may_save(c) && !needs_row;
 }
 
 static void deleted(ph_hub *h, ph_child *c, ph_saver *s) {

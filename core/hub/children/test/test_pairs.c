@@ -149,6 +149,20 @@ static void a_first_save_does_not_outlast_a_hot_move(void **state) {
   conclude();
 }
 
+static void a_child_that_has_saved_moves_on_cold_before_its_claim(void **state) {
+  (void)state;
+  enum { HOT_HANDOVER_IN_DATABASE = 11 };
+  pairs_plan plan = {
+      .config = HOT_HANDOVER_IN_DATABASE, .count = 1, .steps = {{event_named("first_save"), 0}}};
+  int points = play(&plan).points;
+  plan.count = 2;
+  for (int point = 0; point <= points; point++) {
+    plan.steps[1] = (pairs_step){event_named("target_leaves"), point};
+    (void)play(&plan);
+  }
+  conclude();
+}
+
 static void the_given_history_keeps_the_rules(void **state) {
   (void)state;
   replay(getenv("HISTORY"));
@@ -159,6 +173,7 @@ int main(void) {
   const struct CMUnitTest sample[] = {
       cmocka_unit_test(sampled_histories_keep_the_rules),
       cmocka_unit_test(a_new_spec_waits_for_the_claim_of_a_moved_child),
+      cmocka_unit_test(a_child_that_has_saved_moves_on_cold_before_its_claim),
       cmocka_unit_test(a_first_save_does_not_outlast_a_hot_move)};
   const struct CMUnitTest all[] = {cmocka_unit_test(all_pairs_of_one_configuration_keep_the_rules)};
   const struct CMUnitTest one[] = {cmocka_unit_test(the_given_history_keeps_the_rules)};
