@@ -110,6 +110,8 @@ local warned = {}
 local function meant_by(key)
   local stem = key:gsub("_hook$", "")
   if renamed[stem] or names[stem] then return renamed[stem] or names[stem] end
+  local infinitive = key:match "^(.+)ed$"
+  if names[infinitive] then return names[infinitive] end
   local closest = spelling.closest(key, names)
   return closest and spelling.is_slip(key, closest) and names[closest] or nil
 end
