@@ -450,7 +450,7 @@ static void a_hub_ends_and_another_begins_on_its_node(void **state) {
       }
       if (busy) {
         assert_true(o.done);
-        assert_int_equal(o.failed, 50);
+        assert_int_equal(o.failed, leave ? 0 : 50); /* a leaver completes its requests */
         hs_op_end(&o);
       }
       if (wait) hs_ms(s, 5000);
@@ -460,9 +460,7 @@ static void a_hub_ends_and_another_begins_on_its_node(void **state) {
       assert_true(ok);
       for (int k = 0; k < 200; k++) assert_int_equal(s->runs[k], 1);
       for (int k = 0; k < 200; k++) assert_int_equal(s->most[k], 1);
-      if (busy && !leave) { /* nobody is left who could withdraw them: they may stay */
-        hs_stop_all(s, i, 1000, 50);
-      }
+      if (busy) hs_stop_all(s, i, 1000, 50); /* without a leave, nobody could withdraw them */
       hs_rest(s, 200);
     }
     hs_free(s);
