@@ -207,7 +207,7 @@ void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n
 int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) PH_MUST_CHECK; /* one such message */
 int ph__durable_loaded(ph_hub *h) PH_MUST_CHECK; /* all records have been read */
 
-/* ---- transfer.c */
+/* ---- repair.c */
 /* False while this node has yet to copy claims from a member. The hub is kicked when it has. */
 bool ph__has_all_claims(const ph_hub *h);
 

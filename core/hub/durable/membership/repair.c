@@ -213,6 +213,16 @@ static bool is_roster_current(const ph_hub *h) {
   return self->voter;
 }
 
+bool ph__has_all_claims(const ph_hub *h) {
+  const ph_durable *d = &h->durable;
+  PH_EACH(const ph_peer, p, &d->peers.all, all) {
+    if (p == d->peers.self || !ph__is_responsive(p) || !ph__peer_of(h, p->member)) continue;
+    bool is_due = p->pull_due && p->status.roster && p->status.roster == d->roster.number;
+    if (is_due || p->status.roster > d->roster.number) return false;
+  }
+  return !d->transfer.source;
+}
+
 /* Until this node has its vote, the stop of the next one could leave too few voters. */
 static bool expects_vote(const ph_hub *h) {
   const ph_partition_tolerance *t = ph__partition_tolerance(h);

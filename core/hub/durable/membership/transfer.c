@@ -133,16 +133,6 @@ static void begin(ph_hub *h, ph_peer *source) {
   ask(h, source);
 }
 
-bool ph__has_all_claims(const ph_hub *h) {
-  const ph_durable *d = &h->durable;
-  PH_EACH(const ph_peer, p, &d->peers.all, all) {
-    if (p == d->peers.self || !ph__is_responsive(p) || !ph__peer_of(h, p->member)) continue;
-    bool is_due = p->pull_due && p->status.roster && p->status.roster == d->roster.number;
-    if (is_due || p->status.roster > d->roster.number) return false;
-  }
-  return !d->transfer.source;
-}
-
 void ph__transfer_look(ph_hub *h) {
   bool had_all_claims = ph__has_all_claims(h);
   ph_transfer *t = &h->durable.transfer;
