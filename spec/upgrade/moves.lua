@@ -142,7 +142,7 @@ local SLOW_TERMINATE = [[
   room.terminate_ms = 1500
   room.move("slow", old)
   room.terminate_ms = 0
-  assert(room.call("slow", "cancel") <= 86400000 - 1499, "a timer has stood still during terminate") ]]
+  assert(room.call("slow", "cancel") <= 86400000 - 1499, "a timer has not counted the time of terminate") ]]
 
 for _, migration in ipairs { "hot_swap", "cold_swap" } do
   local c = cluster.start(0, { hub = false })
