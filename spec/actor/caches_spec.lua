@@ -147,7 +147,16 @@ describe("the caches of a large actor", function()
     end)
   end
 
+  -- One round trip. `phub why` takes several, which would count as time of the fill.
   local function is_filled(node)
+    local _, caches = require "phub.inspect.transfers".find("actors", ID, 5000)
+    for _, name in ipairs(caches or {}) do
+      if name == node then return true end
+    end
+    return false
+  end
+
+  local function is_shown_as_filled(node)
     local why = require "phub.inspect.why"
     return why.text(why.of({ "actors" }, ID)[1]):find("has a filled cache on " .. node, 1, true) ~= nil
   end
@@ -155,7 +164,7 @@ describe("the caches of a large actor", function()
   -- Replaces the disk of the cache's node. Returns how long the new cache takes from its first bytes on.
   local function refill(cluster, owner, meanwhile)
     local holder = cache_holders(cluster)[1]
-    assert.is_true(owner:run(is_filled, holder.name))
+    assert.is_true(owner:run(is_shown_as_filled, holder.name))
     holder:kill()
     cluster:sleep(1000)
     assert(os.rename(root .. "/" .. holder.name, root .. "/old"))
