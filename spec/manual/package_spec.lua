@@ -23,7 +23,8 @@ describe("the Debian package", function()
     local depends = folders.read "rockspec/debian/control":match "\nDepends:(.-)\n%u"
     local page = folders.read "doc/installation.md"
     local packages = { "tzdata", "ca-certificates", "libjs-dygraphs" }
-    for name, version in sh "grep -rh 'dlopen(\"lib' core lua/src":gmatch '"(lib%S-)%.so%.(%d+)"' do
+    local loads = sh "grep -rh 'dlopen(\"lib' core lua/src | grep -v 'outside Debian'"
+    for name, version in loads:gmatch '"(lib%S-)%.so%.(%d+)"' do
       packages[#packages + 1] = name .. (name:find "%d$" and "-" or "") .. version
     end
     assert.is_true(#packages >= 9)
