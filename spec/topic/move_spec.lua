@@ -171,8 +171,10 @@ describe("a subscriber whose move is delayed or repeated", function()
       if info then phub.topic.subscribe("numbers", { info = info }) end
       return state
     end
+    function counter.handle_cast(_, ms) phub.process.sleep(ms) end
     function counter.handle_info(state, message)
       if message[1] == "topic_missed" then
+        counter.was_told = true
         state.missed = state.missed + message[3]
         return
       end
@@ -241,6 +243,34 @@ describe("a subscriber whose move is delayed or repeated", function()
     cluster[3]:resume()
     cluster:sleep(3000)
     assert.same(gap_free(200), cluster[1]:run(state))
+  end)
+
+  it("is told of an interrupted callback after its next move, if it has not read the notice before", function()
+    local cluster <close> = start_cluster { durable = true }
+    cluster[1]:run(publish, 100, 10)
+    cluster[1]:run(function()
+      assert(phub.cast("h", "c", 1000)) -- the restart interrupts this callback
+      assert(phub.cast("h", "c", 300)) -- this one keeps the second instance busy until it moves
+      phub.process.sleep(100)
+      assert(phub.restart_child("h", "c"))
+      assert(phub.migrate_child("h", "c", phub.node.self()))
+    end)
+    cluster:sleep(3000)
+    assert.same({ last = 100, gaps = 0, missed = 1 }, cluster[1]:run(state))
+    assert.is_true(cluster[1]:run(function() return package.loaded.counter.was_told end))
+  end)
+
+  it("is not told of a gap when it restarts between callbacks and then moves", function()
+    local cluster <close> = start_cluster { durable = true }
+    cluster[1]:run(publish, 100, 10)
+    cluster[1]:run(function()
+      phub.process.sleep(100)
+      assert(phub.restart_child("h", "c"))
+      assert(phub.cast("h", "c", 300))
+      assert(phub.migrate_child("h", "c", phub.node.self()))
+    end)
+    cluster:sleep(3000)
+    assert.same(gap_free(100), cluster[1]:run(state))
   end)
 
   it("is not told of a gap when a node connects during its move", function()
