@@ -210,6 +210,58 @@ describe("a node that stops before it has connected", function()
   end)
 end)
 
+describe("a node that leaves as a busy child begins to move", function()
+  local function define_counter()
+    local counter = {}
+    package.loaded.counter = counter
+    function counter.start() return phub.gen_server.start_link(counter) end
+    function counter.init() return { read = {} } end
+    function counter.handle_call(state) return state.read end
+    function counter.handle_cast(state, message)
+      if message == "work" then phub.process.sleep(500) end
+      table.insert(state.read, message)
+    end
+  end
+
+  local function start_hub(swap)
+    local migration = phub.strategy.migration[swap] { handover = true }
+    assert(phub.start_link { hub_id = "a", migration_strategy = migration })
+  end
+
+  local function move_later(target)
+    phub.process.spawn(function()
+      phub.process.sleep(100)
+      assert(phub.migrate_child("a", "counter", target))
+    end)
+  end
+
+  local function cast_and_stop(stops_after)
+    for _, message in ipairs { "work", "first", "second" } do assert(phub.cast("a", "counter", message)) end
+    phub.process.sleep(stops_after)
+    assert(phub.node.stop())
+  end
+
+  local function play(swap, stops_after)
+    local cluster <close> = testing.cluster { nodes = 3, delays = { network = 5 }, setup = define_counter }
+    for _, node in ipairs(cluster) do node:run(start_hub, swap) end
+    cluster:settle()
+    cluster[1]:run(start_here, "a", { id = "counter", start = { "counter", "start" } })
+    cluster:settle()
+    cluster[1]:run(move_later, cluster[2]:run(function() return phub.node.self() end))
+    cluster[3]:run(cast_and_stop, stops_after)
+    cluster:sleep(3000)
+    return cluster[1]:run(function() return assert(phub.call("a", "counter", "get")) end)
+  end
+
+  for _, swap in ipairs { "hot_swap", "cold_swap" } do
+    it("loses none of its unread casts with " .. swap, function()
+      for stops_after = 60, 140, 4 do
+        assert.same({ "work", "first", "second" }, play(swap, stops_after), stops_after)
+      end
+    end)
+  end
+end)
+
 describe("a supervised hub that node.stop has stopped", function()
   -- The sibling crashes once, while the hub's child is in `terminate`.
   local function play(is_nested, crashes_after)

@@ -2,6 +2,7 @@
 #include "hub/internal.h"
 
 enum { MAIL_MAX = 100000 }; /* that wait here, a hub */
+enum { RETURNS_MS = 1000 }; /* a leave waits this long for messages that a move may return */
 
 static int keep(ph_hub *h, const char *id, size_t len, ph_msg *m) {
   ph_pid pid;
@@ -106,11 +107,27 @@ static bool settle(ph_hub *h, ph_pending *p) {
   return true;
 }
 
+static bool has_moving_child(const ph_member *m) {
+  PH_EACH(const ph_fact, f, &m->facts, in_owner)
+    if (f->state == PH_FACT_STOPPING && f->serial == PH_GIVES_BACK) return true;
+  return false;
+}
+
+/* Once all members have acknowledged a move, the child's unread messages return to their senders.
+ * They would be lost if they crossed this hub's BYE. The hub does not record where it has sent
+ * messages, so any move counts. The wait has a limit, because a move can take much longer. */
+static bool awaits_returns(const ph_hub *h) {
+  if (!h->life.stops || ph_now(h->env) >= h->life.leave_at + PH_MS(RETURNS_MS)) return false;
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (!ph__is_silent(m) && has_moving_child(m)) return true;
+  return false;
+}
+
 bool ph__mail_over(ph_hub *h) {
   ph_list all, *l;
   ph_list_init(&all);
   ph__pendings_take(h, &all);
   while ((l = ph_list_pop(&all)))
     if (!settle(h, PH_CONTAINER(l, ph_pending, ready))) ph_list_push(&h->mail.routed, l);
-  return ph_index_count(&h->mail.pendings) == 0;
+  return ph_index_count(&h->mail.pendings) == 0 && !awaits_returns(h);
 }
