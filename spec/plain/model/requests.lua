@@ -259,6 +259,9 @@ local function migration_results(model, child, target, is_broken, has_time)
   return results
 end
 
+-- The wait for rest cannot see a sleeper's return from a failed migration, since registries do not show its node.
+local SLEEPER_RETURN_MS = 3000
+
 local function migrate(model, step)
   local id, target = step.ids[1], one(model.cluster)
   local child, timeout = model.children[id], pick(nil, nil, nil, 0, 1, 30, 100)
@@ -276,6 +279,7 @@ local function migrate(model, step)
   if not child or (is_there or not may_have_begun) and not model:is_sleeper(id) then return end
   child.pids = nil
   step.hooks = { starts = { [id] = false }, moves = { [id] = false } }
+  if result ~= true and model:is_sleeper(id) then model.cluster:sleep(SLEEPER_RETURN_MS) end
   if result ~= true or model:sleeps_in_database(id) then return end
   if not is_there and not model:is_sleeper(id) and not step.disturbance then
     step.hooks = { starts = { [id] = 1 }, moves = { [id] = { from = child.places[1], to = target.name } } }
