@@ -37,15 +37,17 @@ static void expect(pairs_history *y, pairs_fate fate) {
 /* ---- Exits */
 
 /* An exit ends the child if the instance speaks for it, and its own spec does not restart it.
- * A held instance may or may not have handed over its state yet. */
+ * A held instance may or may not have handed over its state yet. Likewise, a later instance that
+ * has begun to save may or may not own the register yet. */
 static void exit_with(pairs_history *y, pairs_instance *x, const char *why) {
   hs_kid *k = x->kid;
   bool is_clean = strcmp(why, "normal") == 0;
   bool is_final =
       k->restart == PH_RESTART_TEMPORARY || (k->restart == PH_RESTART_TRANSIENT && is_clean);
   bool speaks_for_child = x->has_served && !x->signalled_at;
-  if (speaks_for_child && is_final) expect(y, k->proc->held ? PAIRS_MAY_END : PAIRS_ENDS);
-  if (speaks_for_child && is_final && !k->proc->held) y->has_finished = true;
+  bool may_be_superseded = k->proc->held || y->save.instance > k->serial;
+  if (speaks_for_child && is_final) expect(y, may_be_superseded ? PAIRS_MAY_END : PAIRS_ENDS);
+  if (speaks_for_child && is_final && !may_be_superseded) y->has_finished = true;
   if (speaks_for_child && !pairs_is_durable(y)) y->may_lose_state = true;
 
   ph_sys *sys = k->proc->sys;
