@@ -360,6 +360,35 @@ describe("a sleeper in a database", function()
     assert.equal(13, cluster[3]:run(call, "s", "add"))
   end)
 
+  it("needs only the id in a message's spec, which is refused if there is no such child", function()
+    local cluster <close> = asleep(3)
+    local refused = spec("s", { restart = "sometimes" })
+    assert.equal(2, cluster[2]:run(call, refused, "add"))
+    cluster:sleep(3000)
+    assert.is_true(cluster[3]:run(function() return phub.cast("h", refused, 10) end))
+    assert.equal(13, cluster[3]:run(call, "s", "add"))
+    assert.equal("ok", cluster[1]:run(stop, "s"))
+    for _, node in ipairs(cluster) do
+      assert.equal("invalid_child_spec", node:run(call, refused, "add"))
+      assert.equal("invalid_child_spec", node:run(function() return select(2, phub.cast("h", refused, 1)).code end))
+    end
+  end)
+
+  it("of a guided hub answers a call with a spec", function()
+    local cluster <close> = testing.cluster { nodes = 2 }
+    for _, node in ipairs(cluster) do
+      assert(node:run(function() return start_hub { distribution_strategy = phub.strategy.distribution.guided() } end))
+    end
+    cluster:settle()
+    assert.equal("ok", cluster[1]:run(start, spec("s", SLEEPER), { child_mapping = { s = { cluster[2].name } } }))
+    for count, node in ipairs(cluster) do
+      cluster:sleep(3000)
+      assert.same({}, node:run(listed))
+      assert.equal(count, node:run(call, spec("s", SLEEPER), "add"))
+      assert.equal("missing_child_mapping", node:run(call, spec("other", SLEEPER), "add"))
+    end
+  end)
+
   it("cannot be started again, and is stopped without waking", function()
     local cluster <close> = asleep(2)
     assert.equal("already_started", cluster[2]:run(start, spec("s", SLEEPER)))
