@@ -63,6 +63,9 @@ function Model:sleeps_in_database(id) return self:is_sleeper(id) and self.hub.st
 --- True if a replica that starts may take the active role from another one, which then restarts.
 function Model:chooses_active() return self.hub.strategies.redundancy.name == "custom_redundancy" end
 
+--- True if instances stay where a drain has put them, so that only a new instance follows the strategy.
+function Model:is_sticky() return self.hub.strategies.distribution.options.sticky == true end
+
 --- A spec that differs from all earlier ones.
 function Model:new_spec(id, fails)
   self.versions = self.versions + 1
@@ -89,6 +92,11 @@ function Model:check_places(id, places)
   local child = self.children[id]
   self.expect("the number of instances of " .. id, self.factor, #places)
   if child.places then self.expect("the nodes of " .. id, child.places, places) end
+  local is_taken = {}
+  for _, name in ipairs(places) do is_taken[name] = true end
+  for _, name in ipairs(child.lasting_places or {}) do
+    self.expect(("that %s is still on %s"):format(id, name), true, is_taken[name])
+  end
   for _, name in ipairs(places) do
     local is_allowed = child.mapping and child.mapping[name] or not child.mapping and name ~= self.drained
     local is_member = self:node_named(name).number ~= self.hub.observer
@@ -170,6 +178,7 @@ function Model:remember(registry)
     if not self:is_sleeper(id) then
       child.pids = registry[id].instances
       child.places = sorted_keys(child.pids)
+      child.lasting_places = nil
     end
   end
 end

@@ -202,6 +202,15 @@ local function check_terminated(model, step, id)
   end
 end
 
+--- The other replicas stay. The strategy places the replacement anew.
+local function free_place(child, name)
+  child.lasting_places = {}
+  for _, other in ipairs(child.places or {}) do
+    if other ~= name then table.insert(child.lasting_places, other) end
+  end
+  child.places = nil
+end
+
 local function terminate(model, step)
   local first = model.children[step.ids[1]]
   if first and first.places and chance(0.6) then step.node = model:node_named(one(first.places)) end
@@ -219,6 +228,7 @@ local function terminate(model, step)
     elseif is_here then
       step.hooks.starts[id] = 1
       if child.pids then child.pids[step.node.name] = nil end
+      if model:is_sticky() then free_place(child, step.node.name) end
     end
   end
 end
