@@ -7,7 +7,7 @@ local servers = require "spec.support.servers"
 local state_json = require "phub.command.state.json"
 
 local CREATE, STOP, CLAIM, PROPOSE, SAVE, RECORD, RELEASE, DELETE, CLOSE, FIELDS = 1, 3, 4, 5, 6, 7, 9, 10, 12, 15
-local ABANDON, RESPEC, UNLIST = 2, 8, 11
+local ABANDON, RESPEC, UNLIST, SET_UPTIME = 2, 8, 11, 18
 local FIND, LOAD, SESSIONS, MARKS, DUE = 20, 21, 22, 23, 24
 local DONE, BUSY, MARKED, LOCKED = 1, 2, 3, 5
 local SEED = require "spec.support.seed"
@@ -175,6 +175,92 @@ describe("the schema phub", function()
     assert.equal("xnew|{}", server:sql(PARTS))
     write_set({ SAVE, "x", a = "s" }, { RECORD, "x", a = "k", b = "v" }, { RECORD, "x", a = "k" }, { FIELDS, "x" })
     assert.equal("", server:sql(PARTS))
+  end)
+
+  describe("with a row that an outsider has locked", function()
+    local function change(id, value)
+      return { SAVE, id, a = value or "gone" }, { RECORD, id, a = "k", b = value },
+        { FIELDS, id, a = "t", b = value and ('"%s"'):format(value) }
+    end
+
+    -- Changes x and y in one batch, and returns the outcomes of their saves.
+    local function change_both(is_set, value)
+      local x, y = { change("x", value) }, { change("y", value) }
+      local ops = { x[1], y[1], x[2], x[3], y[2], y[3] }
+      local outcomes = is_set and write_set(table.unpack(ops)) or { a:write(table.unpack(ops)) }
+      return { outcomes[1], outcomes[2] }
+    end
+
+    local function stored(id)
+      return server:sql(([[select encode(state, 'escape'), encode(value, 'escape'), fields from phub.child
+        left join phub.record using (hub, id) left join phub.fields using (hub, id) where id = '%s']]):format(id))
+    end
+
+    local function lock(name, id, strength)
+      return server:hold(("select from phub.%s where id = '%s' for %s"):format(name, id, strength or "share"))
+    end
+
+    before_each(function()
+      for _, id in ipairs { "x", "y" } do
+        a:start(id)
+        a:write(change(id, "old"))
+      end
+    end)
+
+    for _, name in ipairs { "record", "fields" } do
+      for _, is_set in ipairs { false, true } do
+        it(("in phub.%s saves nothing of its child, %s"):format(name, is_set and "in a set" or "singly"), function()
+          do
+            local _ <close> = lock(name, "x")
+            assert.same({ LOCKED, DONE }, change_both(is_set, "new"))
+            assert.same({ 'old|old|"old"', 'new|new|"new"' }, { stored "x", stored "y" })
+          end
+          local _ <close> = lock(name, "x", "key share") -- as by a foreign key, which allows updates
+          assert.same({ DONE, DONE }, change_both(is_set, "new"))
+          assert.same({ LOCKED, DONE }, change_both(is_set, nil))
+          assert.same({ 'new|new|"new"', "gone||" }, { stored "x", stored "y" })
+        end)
+      end
+
+      it(("in phub.%s delays the end of its child only"):format(name), function()
+        local b = database_session.open(db)
+        do
+          local _ <close> = lock(name, "x")
+          assert.same({ LOCKED, DONE }, { a:write({ DELETE, "x" }, { SAVE, "y", a = "s" }) })
+          assert.equal(DONE, a:write { RELEASE, "x" })
+          assert.equal(LOCKED, a:write { STOP, "x" })
+          assert.equal(DONE, a:write { CLAIM, "x" })
+          assert.same({ MARKED, MARKED }, { b:write({ STOP, "x" }, { STOP, "y" }) })
+          assert.equal(LOCKED, a:write { RELEASE, "x" })
+          assert.equal(MARKED, b:write { CLOSE, n = a.id, m = -1 })
+          assert.same({ 'old|old|"old"', "" }, { stored "x", stored "y" })
+        end
+        assert.equal(DONE, b:write { CLOSE, n = a.id, m = -1 })
+        assert.equal("", stored "x")
+      end)
+    end
+
+    it("among the records of a deleted child delays only a new child of that id", function()
+      a:fill("x", 2000)
+      local _ <close> = lock("record", "x")
+      assert.equal(DONE, a:write { DELETE, "x" })
+      assert.same({ LOCKED, DONE }, { a:write({ CREATE, "x", n = 1, a = "spec" }, { SAVE, "y", a = "s" }) })
+    end)
+
+    it("in phub.static delays only its child", function()
+      assert.equal(DONE, a:write { PROPOSE, "s", n = 1, m = 1, a = "spec" })
+      local _ <close> = lock("static", "s")
+      for _, kind in ipairs { PROPOSE, UNLIST, DELETE } do
+        assert.same({ LOCKED, DONE }, { a:write({ kind, "s", n = 2, m = 2, a = "new" }, { SAVE, "y", a = "s" }) })
+      end
+    end)
+
+    it("in phub.uptime leaves out the count", function()
+      a:write { SET_UPTIME, n = 1, a = "first" }
+      local _ <close> = server:hold "select from phub.uptime for share"
+      assert.equal(DONE, a:write({ SAVE, "y", a = "s" }, { SET_UPTIME, n = 2, a = "second" }))
+      assert.equal("1", server:sql "select ms from phub.uptime")
+    end)
   end)
 
   it("writes large states and records without temporary files", function()

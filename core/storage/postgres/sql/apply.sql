@@ -28,7 +28,7 @@ begin
     end if;
 
     outcome := null;
-    if kinds[i] = 14 then -- IMPORT
+    if kinds[i] in (0, 14) then -- a save that phub.apply has taken out, and IMPORT
       continue;
     elsif kinds[i] = 6 and kinds[i - 1] = 14 then
       insert into phub.child (hub, id, start, due, lingers, spec, meta, state)
@@ -136,9 +136,22 @@ declare
   -- Sets copy their values several times, and beyond work_mem to temporary files.
   suits_sets constant boolean := cardinality(kinds) >= 16
     and pg_column_size(a_bytes) < 1000000 - pg_column_size(b_bytes);
+  blocked bytea[]; -- the children whose records or fields are locked
   saves record;
   i int;
 begin
+  if kinds && '{7, 15}' and not 14 = any (kinds) then
+    blocked := phub.lock_changes(h, kinds, ids, a_bytes, b_bytes);
+  end if;
+  if blocked is not null then -- Without its save, the parts of a child are ignored.
+    for i in select n from unnest(kinds, ids) with ordinality u(kind, id, n)
+      where kind in (6, 17) and (id in (select unnest(blocked))) is true
+    loop
+      kinds[i] := 0;
+      outcomes := set_byte(outcomes, i - 1, 5);
+    end loop;
+  end if;
+
   if not suits_sets or 14 = any (kinds) or not kinds && '{6, 17}' then
     if cardinality(ids) <> 1 then
       ordered := array(select n from unnest(ids) with ordinality u(id, n) order by id, n);

@@ -12,6 +12,8 @@ language plpgsql as $$
 begin
   update phub.child set due = due where false; -- fails if no child can be written
   if has_table_privilege('phub.uptime', 'update') and pg_try_advisory_xact_lock(h) then
+    perform from phub.uptime where hub = h for no key update skip locked;
+    if not found and exists (select from phub.uptime where hub = h) then return; end if; -- locked
     insert into phub.uptime as u values (h, n, a)
       on conflict (hub) do update set ms = n, value = a where u.ms <= n;
   end if;
