@@ -5,7 +5,8 @@
 #include "cluster/internal.h"
 
 enum { HEARD_TRIES = 6, DIALS_FULL = 50, DYING_DELAY = 10, DYING_TRIES = 6, LASTING_TRIES = 4 };
-enum { JOIN_TRIES = 5 }; /* at the shortest interval: nodes often start together */
+enum { JOIN_TRIES = 5 };      /* at the shortest interval: nodes often start together */
+enum { DIAL_MOST = 3600000 }; /* ms; a request that waits for longer gets further dials */
 
 /* ---- targets ---- */
 
@@ -47,6 +48,11 @@ void ph__request_answer(ph_cluster *c, ph__request *r, int err, const char *name
 static void answer_all(ph__target *t, int err, const char *name, size_t n) {
   for (ph_list *e; (e = ph_list_pop(&t->requests));)
     ph__request_answer(t->c, PH_CONTAINER(e, ph__request, in_list), err, name, n);
+}
+
+static void dial_now(ph__target *t) {
+  t->due = t->c->seen;
+  ph__want(t->c, t->due);
 }
 
 /* Ends the dial or handshake under way; its node has no target any more. */
@@ -135,8 +141,7 @@ void ph__target_is_self(ph__target *t, uint64_t dialled) {
     ph__target_drop(t, 0);
     return;
   }
-  t->due = c->seen;
-  ph__want(c, t->due);
+  dial_now(t);
 }
 
 /* Each address behind the target belongs to this node or to a member. */
@@ -145,8 +150,14 @@ static void none_wanted(ph__target *t) {
   over(t, 0, PH__REDIAL_MAX);
 }
 
+static bool is_name(const ph__target *t) {
+  return memchr(t->text, '@', t->text_len) != NULL;
+}
+
 void ph__target_met(ph__target *t, const char *name, size_t n) {
   ph__node *node = t->node;
+  /* Another node has the last address of the one that was asked for. */
+  if (is_name(t) && !ph_same(t->text, t->text_len, name, n)) answer_all(t, PH_ENOTFOUND, NULL, 0);
   if (!node) t->node = ph__node_find(t->c, name, n);
   if (!node || (node->name_len == n && memcmp(node->name, name, n) == 0)) return;
   if (node->target == t) {
@@ -211,10 +222,9 @@ static bool is_dying(const ph__target *t, int err) {
 /* A node that was started anew often has another port, which its name leads to on this host. */
 static bool look_up_name(ph__target *t) {
   bool known = (t->why & (PH__LOST | PH__HEARD)) && t->node;
-  if (!known || memchr(t->text, '@', t->text_len)) return false;
+  if (!known || is_name(t)) return false;
   t->by_name = true;
-  t->due = t->c->seen;
-  ph__want(t->c, t->due);
+  dial_now(t);
   return true;
 }
 
@@ -239,8 +249,7 @@ void ph__target_failed(ph__target *t, int err) {
   if (t->dead) return;
   /* The request came after that dial began. The next dial skips no node. */
   if (t->has_skipped && !ph_list_empty(&t->requests)) {
-    t->due = c->seen;
-    ph__want(c, t->due);
+    dial_now(t);
     return;
   }
   if (err == PH_EALREADY) {
@@ -255,11 +264,9 @@ void ph__target_failed(ph__target *t, int err) {
     }
     return;
   }
-  if (err == PH_ENOTFOUND && node && node->address && !t->by_address &&
-      memchr(t->text, '@', t->text_len)) {
+  if (err == PH_ENOTFOUND && node && node->address && !t->by_address && is_name(t)) {
     t->by_address = true;
-    t->due = c->seen;
-    ph__want(c, t->due);
+    dial_now(t);
     return;
   }
   t->by_address = false;
@@ -272,6 +279,11 @@ void ph__target_failed(ph__target *t, int err) {
   }
   t->fails++;
   log_failure(t, err);
+  /* The dial has timed out, but each request has a timeout of its own: see expire_requests. */
+  if (err == PH_ETIMEOUT && !ph_list_empty(&t->requests)) {
+    dial_now(t);
+    return;
+  }
   answer_all(t, err == PH_ECLOSED || err == PH_EIO ? PH_EREFUSED : err, NULL, 0);
   t->why &= ~PH__USER;
   /* Nothing listens there any more: it is not a broken link but a dead node. */
@@ -365,6 +377,7 @@ static void dial(ph__target *t) {
   uint64_t wait = c->handshake_timeout;
   PH_EACH(const ph__request, r, &t->requests, in_list)
     if (r->due > c->seen && r->due - c->seen > wait) wait = r->due - c->seen;
+  if (wait > PH_MS(DIAL_MOST)) wait = PH_MS(DIAL_MOST);
   l->target = t;
   l->due = c->seen + wait + c->interval; /* the transport keeps the time; this is but a net */
   t->link = l;

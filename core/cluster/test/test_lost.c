@@ -337,6 +337,23 @@ static void told_without_memory(void **state) {
   }
 }
 
+/* A name that is not found on this host is dialled at its last address. */
+static void a_name_is_not_answered_by_the_next_node_at_its_address(void **state) {
+  (void)state;
+  sim s;
+  sim_world(&s, 1, 2);
+  leave(&s, 1);
+  sim_restart(&s, 1, "next@sim", 7);
+  assert_int_equal(sim_command(&s, 0, PH_CMD_CONNECT, 1, 3000, "n1@sim", 6), 0);
+  sim_ms(&s, 4000);
+  assert_int_equal(sim_told(&s, 0, PH_EV_CONNECTED, NULL), 1);
+  assert_int_equal(sim_last(&s, 0, PH_EV_CONNECTED, NULL)->b, -PH_ENOTFOUND);
+  sim_connect(&s, 0, 2, 1, 3000);
+  sim_ms(&s, 4000);
+  assert_int_equal(sim_told(&s, 0, PH_EV_CONNECTED, "next@sim"), 1);
+  sim_end(&s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(newcomers_are_told),
@@ -349,6 +366,7 @@ int main(void) {
       cmocka_unit_test(all_find_who_stays),
       cmocka_unit_test(names_that_come_and_go_leave_nothing),
       cmocka_unit_test(told_without_memory),
+      cmocka_unit_test(a_name_is_not_answered_by_the_next_node_at_its_address),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
