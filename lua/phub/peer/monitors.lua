@@ -6,7 +6,7 @@ local monitors = {}
 ---@class phub.peer.monitor
 ---@field fn fun(event: "nodeup"|"nodedown", name: string)
 ---@field queue table[]  the events that `fn` has yet to get
----@field pid? phub.pid  the process that calls `fn`
+---@field pid? phub.pid  the process that works through the queue
 ---@field ended? true
 
 local by_ref = {} ---@type table<phub.ref, phub.peer.monitor>
@@ -22,6 +22,16 @@ local function drain(monitor)
   end
 end
 
+--- An exit signal may end the function's process. The remaining events must not wait for a further one.
+---@param monitor phub.peer.monitor
+local function keep_draining(monitor)
+  while monitor.queue[1] and not monitor.ended do
+    if not core.spawn_monitor(function() drain(monitor) end) then return drain(monitor) end
+    local reason = core.receive()[4]
+    if reason ~= "normal" then core.log("error", "node.monitor: " .. core.text(reason)) end
+  end
+end
+
 ---@param event "nodeup"|"nodedown"
 ---@param name string
 ---@param has_left? boolean  true if the node has stopped gracefully
@@ -30,7 +40,7 @@ function monitors.notify(event, name, has_left)
   for _, monitor in pairs(by_ref) do
     table.insert(monitor.queue, { event, name })
     if not monitor.pid or not core.alive(monitor.pid) then
-      monitor.pid = core.spawn(function() drain(monitor) end)
+      monitor.pid = core.spawn(function() keep_draining(monitor) end)
     end
   end
 end
