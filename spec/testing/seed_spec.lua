@@ -1,4 +1,8 @@
 -- A seed repeats a run of a simulated cluster, event by event, in another OS process too.
+local folders = require "spec.support.folders"
+local quote = require "phub.testing.shell".quote
+local testing = require "phub.testing"
+
 local PROCESSES, MS, EVENTS = 4, 5000, 5000
 local LUA = os.getenv "LUA" or "lua5.4"
 
@@ -9,10 +13,76 @@ local function run(seed)
 end
 
 describe("a seed", function()
+  after_each(folders.remove)
+
   it("repeats a run exactly, and another one does not", function()
     local count, hash = run(7)
     assert.is_true(count >= EVENTS)
     for _ = 2, PROCESSES do assert.same({ count, hash }, { run(7) }) end
     assert.not_equal(hash, select(2, run(8)))
+  end)
+
+  describe("with failing methods and allocations", function()
+    local APP = [[
+      local Counter = require "phub.actor"("counter", { state = { n = 0 } })
+      function Counter:add(i)
+        self.n = self.n + require "prices".of(i)
+        return self.n
+      end]]
+    local PRICES = "return { of = function(i) return assert(i % 7 > 0 and i, 'bad') end }"
+    local TEST = [[
+      local actor, process = require "phub.actor", require "phub.process"
+      for seed = 1, 3 do
+        local cluster <close> = require "phub.testing".cluster { seed = seed, actors = os.getenv "APP" }
+        cluster[1]:run(function()
+          for client = 1, 4 do
+            process.spawn(function()
+              for i = 1, 40 do
+                print(process.now(), client, actor "counter"(i % 5, { key = client .. "-" .. i }):add(i))
+                process.sleep(math.random(200))
+              end
+            end)
+          end
+        end)
+        cluster[2]:refuse_memory(0.01)
+        cluster:sleep(5000)
+      end]]
+
+    -- Has the application, phub and the storages in that directory.
+    local function run_in(directory)
+      local phub = package.searchpath("phub", package.path):match "^(.*)/phub/init%.lua$"
+      local link = ("ln -s %s %s"):format(quote(require "phub.core".real_path(phub)), quote(directory .. "/lua"))
+      assert(os.execute(("mkdir -p %s && %s"):format(quote(directory), link)))
+      folders.write(directory .. "/app.lua", APP)
+      folders.write(directory .. "/prices.lua", PRICES)
+      local path = ("%s/lua/?.lua;%s/lua/?/init.lua;;"):format(directory, directory)
+      local pipe <close> = assert(io.popen(("APP=%s TMPDIR=%s LUA_PATH=%s %s -e %s"):format(
+        quote(directory .. "/app.lua"), quote(directory), quote(path), LUA, quote(TEST))))
+      return pipe:read "a"
+    end
+
+    it("repeats a run in another directory", function()
+      local folder = folders.new()
+      local first = run_in(folder .. "/a")
+      assert.matches("bad", first)
+      assert.equal(first, run_in(folder .. "/builds/a-runner-of-the-continuous-integration/workspace/the-project"))
+    end)
+  end)
+end)
+
+describe("a file on a simulated node", function()
+  after_each(folders.remove)
+
+  it("has a name without its directory, and still finds its path", function()
+    local folder = folders.new()
+    assert(os.execute("mkdir " .. quote(folder .. "/other")))
+    local paths = { folder .. "/a.lua", folder .. "/other/a.lua" }
+    for _, path in ipairs(paths) do folders.write(path, "#!/bin/lua\nreturn debug.getinfo(1, 'Sl'), X") end
+    local cluster <close> = testing.cluster { nodes = 1 }
+    local first, second, x = cluster[1]:run(function()
+      return dofile(paths[1]), loadfile(paths[2], "t", { debug = debug, X = 1 })()
+    end)
+    assert.same({ "a.lua", "@" .. paths[1], 2 }, { first.short_src, first.source, first.currentline })
+    assert.same({ "./a.lua", "@" .. paths[2], 1 }, { second.short_src, second.source, x })
   end)
 end)

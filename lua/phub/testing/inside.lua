@@ -66,7 +66,20 @@ local function set_exit(native)
   end
 end
 
+-- Files have names without their directories here: see lua/src/testing/bytecode.h.
+local function set_chunk_names()
+  local loadfile = loadfile
+  function _G.dofile(path)
+    local chunk, problem = loadfile(path)
+    if not chunk then error(problem, 0) end
+    return chunk()
+  end
+  require "phub.internal.error" -- which declares the prefix of phub's paths
+  core.own "@phub/"
+end
+
 return function(native, seed)
+  set_chunk_names()
   set_time(native)
   set_chance(seed)
   set_collector(native)

@@ -7,13 +7,14 @@
 #include <string.h>
 
 struct lph_bytecode {
-  /* Runs no Lua code. Its registry maps each chunk name to an entry. NULL: closed. */
+  /* Runs no Lua code. Its registry maps each chunk name and path to an entry. NULL: closed. */
   lua_State *compiler;
 };
 
 enum { SOURCE = 1, CODE }; /* the fields of an entry */
 
 static const char cache_key = 0;
+static const char sources_key = 0; /* in a node: "@" and the path, by the name of the chunk */
 
 /* ---- In the compiler's state ---- */
 
@@ -45,7 +46,8 @@ static int append(lua_State *L, const void *piece, size_t size, void *context) {
 static void push_compiled(lua_State *L, int source, const char *chunk_name) {
   size_t size;
   const char *text = lua_tolstring(L, source, &size);
-  if (luaL_loadbufferx(L, text, size, chunk_name, "t") != LUA_OK) lua_error(L);
+  size_t skipped = text[0] == '#' ? strcspn(text, "\n") : 0;
+  if (luaL_loadbufferx(L, text + skipped, size - skipped, chunk_name, "t") != LUA_OK) lua_error(L);
   dump measured = {NULL, 0};
   lua_dump(L, append, &measured, false);
   dump code = {lua_newuserdatauv(L, measured.size, 0), 0};
@@ -54,12 +56,13 @@ static void push_compiled(lua_State *L, int source, const char *chunk_name) {
   lua_pop(L, 1);
 }
 
-/* (file, path), as pointers -> its bytecode */
+/* (file, path, name of the chunk), as pointers -> its bytecode */
 static int find_code(lua_State *L) {
-  const char *chunk_name = lua_pushfstring(L, "@%s", (const char *)lua_touserdata(L, 2));
+  const char *chunk_name = lua_touserdata(L, 3);
+  const char *key = lua_pushfstring(L, "%s %s", chunk_name, (const char *)lua_touserdata(L, 2));
   push_contents(L, lua_touserdata(L, 1));
   int source = lua_gettop(L);
-  luaL_getsubtable(L, LUA_REGISTRYINDEX, chunk_name);
+  luaL_getsubtable(L, LUA_REGISTRYINDEX, key);
   int entry = lua_gettop(L);
   lua_rawgeti(L, entry, SOURCE);
   if (!lua_rawequal(L, -1, source)) {
@@ -74,15 +77,44 @@ static int find_code(lua_State *L) {
 
 /* ---- In a node's state ---- */
 
-/* True: has pushed the file's function. */
-static bool load_cached(const lph_bytecode *cache, lua_State *L, const char *path) {
+/* The end of a path, with so many parts. */
+static const char *tail_of(const char *path, int parts) {
+  for (const char *at = path + strlen(path); at > path; at--)
+    if (at[-1] == '/' && --parts == 0) return at;
+  return path;
+}
+
+/* Pushes the name of a file's chunk. While another file has that name, "./" is put before it. */
+static const char *push_chunk_name(lua_State *L, const char *path, int parts) {
+  int name = lua_gettop(L) + 1, source = name + 1, sources = name + 2;
+  lua_pushfstring(L, "@%s", tail_of(path, parts));
+  lua_pushfstring(L, "@%s", path);
+  lua_rawgetp(L, LUA_REGISTRYINDEX, &sources_key);
+  for (;;) {
+    lua_pushvalue(L, name);
+    if (lua_rawget(L, sources) == LUA_TNIL || lua_rawequal(L, -1, source)) break;
+    lua_pushfstring(L, "@./%s", lua_tostring(L, name) + 1);
+    lua_replace(L, name);
+    lua_pop(L, 1);
+  }
+  lua_pushvalue(L, name);
+  lua_pushvalue(L, source);
+  lua_rawset(L, sources);
+  lua_settop(L, name);
+  return lua_tostring(L, name);
+}
+
+/* True: the file's function is at the top. So many `parts` of the path name its chunk. */
+static bool load_cached(const lph_bytecode *cache, lua_State *L, const char *path, int parts) {
+  const char *chunk_name = push_chunk_name(L, path, parts);
   lua_State *compiler = cache->compiler;
   FILE *file = compiler ? fopen(path, "rbe") : NULL;
   if (!file) return false;
   lua_pushcfunction(compiler, find_code);
   lua_pushlightuserdata(compiler, file);
   lua_pushlightuserdata(compiler, (void *)path);
-  int status = lua_pcall(compiler, 2, 1, 0);
+  lua_pushlightuserdata(compiler, (void *)chunk_name);
+  int status = lua_pcall(compiler, 3, 1, 0);
   fclose(file);
   if (status == LUA_OK)
     status = luaL_loadbufferx(L, lua_touserdata(compiler, -1), lua_rawlen(compiler, -1), path, "b");
@@ -90,9 +122,23 @@ static bool load_cached(const lph_bytecode *cache, lua_State *L, const char *pat
   return status == LUA_OK;
 }
 
-enum { CACHE = 1, PACKAGE, SEARCHPATH, LUA_SEARCHER }; /* the upvalues of `search` */
+/* How many parts of its path a module's name stands for. */
+static int count_parts(const char *module, const char *path) {
+  int parts = 1;
+  const char *last = module;
+  for (const char *at = module; *at; at++) {
+    if (*at != '.' && *at != '/') continue;
+    parts++;
+    last = at + 1;
+  }
+  bool is_folder = strcmp(tail_of(path, 1), "init.lua") == 0 && strcmp(last, "init") != 0;
+  return is_folder ? parts + 1 : parts;
+}
 
-/* Lua's own searcher reports every failure, and loads files that begin with a BOM or with `#`. */
+/* The upvalues of the next three functions. Only `search` has the last two. */
+enum { CACHE = 1, ORIGINAL, PACKAGE, SEARCHPATH };
+
+/* Lua's own searcher reports every failure, and loads files that begin with a BOM. */
 static int search(lua_State *L) {
   lua_settop(L, 1);
   lua_pushvalue(L, lua_upvalueindex(SEARCHPATH));
@@ -100,26 +146,76 @@ static int search(lua_State *L) {
   lua_getfield(L, lua_upvalueindex(PACKAGE), "path");
   lua_call(L, 2, 1); /* name path */
   const char *path = lua_tostring(L, 2);
-  if (path && load_cached(lua_touserdata(L, lua_upvalueindex(CACHE)), L, path)) {
+  const lph_bytecode *cache = lua_touserdata(L, lua_upvalueindex(CACHE));
+  if (path && load_cached(cache, L, path, count_parts(luaL_checkstring(L, 1), path))) {
     lua_pushvalue(L, 2);
     return 2;
   }
-  lua_pushvalue(L, lua_upvalueindex(LUA_SEARCHER));
+  lua_pushvalue(L, lua_upvalueindex(ORIGINAL));
   lua_pushvalue(L, 1);
   lua_call(L, 1, 2);
   return 2;
 }
 
+/* In this frame, so that the levels of the stack and the texts of errors stay as they are. */
+static int call_original(lua_State *L) {
+  return lua_tocfunction(L, lua_upvalueindex(ORIGINAL))(L);
+}
+
+/* loadfile([path[, mode[, env]]]) */
+static int load_file(lua_State *L) {
+  enum { PATH = 1, MODE, ENV };
+  int count = lua_gettop(L);
+  const char *path = luaL_optstring(L, PATH, NULL);
+  bool takes_text = strchr(luaL_optstring(L, MODE, "t"), 't') != NULL;
+  const lph_bytecode *cache = lua_touserdata(L, lua_upvalueindex(CACHE));
+  if (!(path && takes_text && load_cached(cache, L, path, 1))) {
+    lua_settop(L, count);
+    return call_original(L);
+  }
+  if (count >= ENV) {
+    lua_pushvalue(L, ENV);
+    lua_setupvalue(L, -2, 1);
+  }
+  return 1;
+}
+
+/* debug.getinfo, with the path as `source` */
+static int get_info(lua_State *L) {
+  call_original(L);
+  int info = lua_gettop(L);
+  if (!lua_istable(L, info)) return 1;
+  lua_rawgetp(L, LUA_REGISTRYINDEX, &sources_key);
+  lua_getfield(L, info, "source");
+  if (lua_rawget(L, -2) != LUA_TNIL) lua_setfield(L, info, "source");
+  lua_settop(L, info);
+  return 1;
+}
+
+static void replace(lph_bytecode *cache, lua_State *L, const char *library, const char *name,
+                    lua_CFunction replacement) {
+  lua_getglobal(L, library);
+  lua_pushlightuserdata(L, cache);
+  lua_getfield(L, -2, name);
+  lua_pushcclosure(L, replacement, 2);
+  lua_setfield(L, -2, name);
+  lua_pop(L, 1);
+}
+
 void lph_bytecode_use(lph_bytecode *cache, lua_State *L) {
   enum { FOR_LUA_FILES = 2 };
+  lua_newtable(L);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &sources_key);
+  replace(cache, L, LUA_GNAME, "loadfile", load_file);
+  replace(cache, L, LUA_DBLIBNAME, "getinfo", get_info);
   lua_getglobal(L, LUA_LOADLIBNAME);
   int package = lua_gettop(L);
   lua_getfield(L, package, "searchers");
   int searchers = lua_gettop(L);
   lua_pushlightuserdata(L, cache);
+  lua_rawgeti(L, searchers, FOR_LUA_FILES);
   lua_pushvalue(L, package);
   lua_getfield(L, package, "searchpath");
-  lua_rawgeti(L, searchers, FOR_LUA_FILES);
   lua_pushcclosure(L, search, 4);
   lua_rawseti(L, searchers, FOR_LUA_FILES);
   lua_pop(L, 2);

@@ -19,6 +19,9 @@ enum { PARTS = 16, SMALL = 1024, CLASSES = SMALL / 16 + 1, POWERS = 48 };
 /* when to collect: at twice what the last collection has left, and so much more */
 enum { SPARE_OBJECTS = 20000, SPARE_BYTES = 32 << 20, LONG_STRING = 4096 };
 
+/* The blocks of one part and size share a sequence of draws. The core's count as one more part. */
+enum { SEQUENCES = 509, CORE_PART = PARTS };
+
 typedef struct part {
   char *top, *usable, *end;
   void *small[CLASSES], *big[POWERS]; /* free blocks */
@@ -36,7 +39,8 @@ struct lph_arena {
   char *state;
   size_t state_size; /* 0: the seed is set */
   uint32_t seed;
-  uint64_t chance;
+  uint64_t period;           /* counts the calls of lph_arena_refuse that begin refusals */
+  uint32_t draws[SEQUENCES]; /* in this period */
   uint32_t refused;
   bool looks, fails; /* only that block is wanted: the second call fails */
 };
@@ -83,10 +87,22 @@ static void put(part *p, void *block, size_t size) {
   *list = block;
 }
 
+/* Whether and when such a block is made depends on paths, and on the addresses of C's strings. */
+static bool is_incidental(size_t type, size_t size) {
+  return type == LUA_TSTRING && size < LONG_STRING;
+}
+
+static bool draw_refusal(lph_arena *a, size_t type, size_t size) {
+  if (!a->refused || is_incidental(type, size)) return false;
+  uint64_t sequence = (size / 16 * (CORE_PART + 1) + type) % SEQUENCES;
+  uint64_t place[] = {a->period, sequence, a->draws[sequence]++};
+  return (uint32_t)ph_hash(place, sizeof place, a->seed) < a->refused;
+}
+
 /* `sign` 1: a block of that size was made; -1: it is gone */
 static void count(lph_arena *a, size_t type, size_t size, int sign) {
   a->used += (size_t)sign * size;
-  if (type == LUA_TSTRING && size < LONG_STRING) return;
+  if (is_incidental(type, size)) return;
   a->bytes += (size_t)sign * size;
   if (type) a->objects += (size_t)sign;
 }
@@ -103,7 +119,7 @@ static void *allocate(void *ud, void *block, size_t old, size_t n) {
   part *p = &a->parts[type];
   size_t had = block ? room(old) : 0, size = n ? room(n) : 0;
   if (block && had == size) return block;
-  if (n && (a->fails || (size > had && lph_arena_refuses(a)))) return NULL;
+  if (n && (a->fails || (size > had && draw_refusal(a, type, size)))) return NULL;
   if (a->guard && size > had) {
     lph_block_kind if_new = type ? LPH_NEW_OBJECT : LPH_NEW_BLOCK;
     if (!a->guard(block ? LPH_RESIZED : if_new, size, a->used)) return NULL;
@@ -135,12 +151,13 @@ void lph_arena_guard(lph_arena *a, lph_guard *guard) {
 
 void lph_arena_refuse(lph_arena *a, uint32_t refused) {
   a->refused = refused;
+  if (!refused) return;
+  a->period++;
+  memset(a->draws, 0, sizeof a->draws);
 }
 
-bool lph_arena_refuses(lph_arena *a) {
-  if (!a->refused) return false;
-  a->chance = a->chance * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-  return (uint32_t)(a->chance >> 32) < a->refused;
+bool lph_arena_refuses(lph_arena *a, size_t size) {
+  return draw_refusal(a, CORE_PART, room(size));
 }
 
 /* ---- Arenas ---- */
@@ -176,7 +193,6 @@ static lph_arena *arena_new(uint32_t seed) {
     return NULL;
   }
   a->seed = seed;
-  a->chance = seed;
   for (size_t i = 0; i < PARTS; i++) {
     part *p = &a->parts[i];
     p->top = p->usable = a->base + i * PART_SIZE;

@@ -22,9 +22,11 @@ lua_State *lph_arena_state(lph_arena **out, uint32_t seed, const char **why);
  * there are depends on the addresses of C's. This one goes by objects of other types. */
 void lph_arena_collect(lph_arena *a, lua_State *L);
 /* From now on `refused` of 2^32 allocations fail: those of the state, and each for which
- * lph_arena_refuses is true. Chance comes from the seed. */
+ * lph_arena_refuses is true. Small strings never fail. A draw depends on the seed, on the number of
+ * this call, and on the block's rank among those of its type and size since then. So an additional
+ * allocation shifts hardly any other. */
 void lph_arena_refuse(lph_arena *a, uint32_t refused);
-bool lph_arena_refuses(lph_arena *a);
+bool lph_arena_refuses(lph_arena *a, size_t size);
 /* From now on the state gets a block only if the guard agrees. `used`: bytes, with garbage. */
 typedef enum lph_block_kind { LPH_NEW_OBJECT, LPH_NEW_BLOCK, LPH_RESIZED } lph_block_kind;
 typedef bool lph_guard(lph_block_kind kind, size_t size, size_t used);

@@ -148,7 +148,7 @@ static int begin(lua_State *L) {
 
 static void *reallocate(void *ctx, void *block, size_t size) {
   const lph_sim_node *n = ctx;
-  if (size && n->arena && lph_arena_refuses(n->arena)) return NULL;
+  if (size && n->arena && lph_arena_refuses(n->arena, size)) return NULL;
   if (size) return realloc(block, size);
   free(block);
   return NULL;
