@@ -188,6 +188,59 @@ describe("a start function that polls its new instance", function()
   end)
 end)
 
+for _, kind in ipairs { "hot_swap", "cold_swap", "durable" } do
+  for _, how in ipairs { "sleeps", "awaits a future" } do
+    it(("a start function that %s once for a timer succeeds at the next attempt: %s"):format(how, kind), function()
+      local cluster <close> = testing.cluster { nodes = 2, setup = function() setup(kind) end }
+      cluster[1]:run(function()
+        assert(phub.call("h", { id = "c", start = { "server", "start" }, durable = kind == "durable" }, "use"))
+        assert(phub.migrate_child("h", "c", phub.node.self()))
+        phub.cast("h", "c", "cast")
+      end)
+      cluster[2]:run(function()
+        local server, gen_server = package.loaded.server, phub.gen_server
+        function server.in_init()
+          server.connected = phub.future.new()
+          gen_server.timer("connect", 0)
+        end
+        function server.handle_info() server.connected:resolve(true) end
+        function server.after_start()
+          if how == "sleeps" then phub.process.sleep(50) else server.connected:await(1000) end
+          assert(server.connected:is_done(), "not connected")
+        end
+      end)
+      local function migrate(name) return (phub.migrate_child("h", "c", name, { timeout = 20000 })) end
+      cluster[1]:run(migrate, cluster[2].name)
+      assert(cluster[1]:run(migrate, cluster[2].name))
+      assert.equal(cluster[2].name, cluster[1]:run(function() return phub.get_pid("h", "c").node end))
+      assert.same({ "cast" }, cluster[1]:run(function() return phub.call("h", "c", "list") end))
+    end)
+  end
+end
+
+describe("the init of a second server of the start function", function()
+  local function with_init(polls)
+    return move("hot_swap", function()
+      local server, gen_server = package.loaded.server, phub.gen_server
+      local client = {}
+      function client.init(pid)
+        gen_server.call(pid, "list")
+        for _ = 1, 200 do
+          phub.process.sleep(10)
+          if polls and gen_server.call(pid, "list") and server.seen[1] then return {} end
+        end
+        return not polls and {} or nil, "not connected"
+      end
+      function server.in_init() gen_server.timer("connect", 0) end
+      function server.after_start(pid) assert(gen_server.start_link(client, pid)) end
+    end)
+  end
+
+  it("sees the effect of a timer if it polls the first one", function() assert.same({ "timer" }, (with_init(true))) end)
+
+  it("changes nothing if it retries something else", function() assert.same({}, (with_init(false))) end)
+end)
+
 it("a new instance answers a process that its start function calls, and its timers still wait", function()
   local early, later = move("hot_swap", function()
     local server, gen_server = package.loaded.server, phub.gen_server

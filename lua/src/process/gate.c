@@ -19,6 +19,7 @@ typedef struct lph_insider {
   lph_gate *gate;
   ph_pid pid;
   bool works_for_server; /* it is a gated server, or descends from one */
+  bool has_called;       /* a gated server, since its own last timeout */
   /* Of a gated server */
   cursor scanned;
   ph_ref call;     /* an insider's call that it has read */
@@ -107,28 +108,43 @@ static void count_round(lph_gate *gate, uint64_t most) {
   gate->patience -= counted < gate->patience ? counted : gate->patience;
 }
 
-/* A server's own helpers may run loops for ever, for which the start does not wait. */
-static bool works_for_server(const lph_gate *gate, ph_pid pid) {
-  const insider *x = find_insider(gate->start->ctx, pid);
-  return x && x->works_for_server;
+/* A server's own helpers may run loops for ever, for which the start does not wait. It does wait
+ * for an `init`, whose loop counts if it calls a gated server. */
+static bool is_polling(const insider *helper, const lph_task *t) {
+  if (!helper->works_for_server) return true;
+  bool is_in_init = t->proc && t->proc->module && t->proc->phase == LPH_G_INIT;
+  return is_in_init && helper->has_called;
 }
 
 void lph_gate_on_timeout(const lph_task *t) {
-  const insider *helper = t->gate ? NULL : find_insider(t->ctx, t->self);
+  insider *helper = t->gate ? NULL : find_insider(t->ctx, t->self);
   lph_gate *gate = helper ? helper->gate : t->gate;
-  if (!gate || !gate->has_server || works_for_server(gate, t->self)) return;
-  gate->timeouts++;
+  if (!gate || !gate->has_server) return;
+  if (helper && !is_polling(helper, t)) return;
+  if (helper) helper->has_called = false;
+  gate->has_timed_out = true;
   count_round(gate, PH_MS(SLEEP_ROUND_MS));
   if (gate->is_known_to_poll) gate->patience = 0;
   if (!gate->patience) wake_servers(gate);
 }
 
-void lph_gate_on_wait(const lph_gate *gate) {
-  if (gate->start->w.obj.target_pid) wake_servers(gate);
+static void count_call(lph_gate *gate, ph_pid from) {
+  insider *caller = find_insider(gate->start->ctx, from);
+  if (caller) caller->has_called = true;
+  if (!caller || !caller->works_for_server) count_round(gate, PH_MS(CALL_ROUND_MS));
+}
+
+/* A function that is known to poll may have only one round, so the gate opens as that begins. */
+void lph_gate_on_wait(lph_gate *gate) {
+  const ph_waiter *wait = &gate->start->w;
+  bool is_call = wait->obj.target_pid != 0;
+  bool begins_round = gate->has_server && !is_call && ph_timer_armed(&wait->timer);
+  if (begins_round && gate->is_known_to_poll) gate->patience = 0;
+  if (is_call || !gate->patience) wake_servers(gate);
 }
 
 bool lph_gate_has_starved_poll(const lph_gate *gate) {
-  return gate->has_held_mail && gate->timeouts > 1 && gate->patience > 0;
+  return gate->has_held_mail && gate->has_timed_out && gate->patience > 0;
 }
 
 /* ---- Messages */
@@ -176,9 +192,10 @@ static bool admit_from_insider(insider *server, ph_proc *p) {
   if (at->removed != removed) *at = (cursor){.removed = removed};
   for (ph_msg *m; (m = ph_unread(p, at->last)); at->last = m) {
     if (!is_from_insider(server->gate, m)) continue;
-    if (m->cls == PH_C_CALL) watch_call(p->sys, server, m->ref);
-    if (m->cls == PH_C_CALL && !works_for_server(server->gate, m->from))
-      count_round(server->gate, PH_MS(CALL_ROUND_MS));
+    if (m->cls == PH_C_CALL) {
+      watch_call(p->sys, server, m->ref);
+      count_call(server->gate, m->from);
+    }
     move_to_front(p, at->last);
     at->last = NULL;
     return true;

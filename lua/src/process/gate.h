@@ -24,7 +24,7 @@ typedef struct lph_gate {
   struct lph_insider *insiders; /* a list, which keeps those that have exited */
   uint64_t round_at;            /* when the current round began, ns */
   uint64_t patience;            /* how much longer the start may poll, ns; 0: the gate is open */
-  uint32_t timeouts;            /* rounds that have ended by a timeout, such as that of a sleep */
+  bool has_timed_out;           /* a round has ended by a timeout, such as that of a sleep */
   bool has_server;
   bool has_held_mail;
   bool is_known_to_poll;
@@ -42,7 +42,7 @@ int lph_gate_add(lph_ctx *ctx, ph_proc *p) PH_MUST_CHECK;
 /* A wait of this task has ended by its timeout. */
 void lph_gate_on_timeout(const lph_task *t);
 /* The start function is about to wait, perhaps for a process that waits for one of its servers. */
-void lph_gate_on_wait(const lph_gate *gate);
+void lph_gate_on_wait(lph_gate *gate);
 /* Moves the next message that a gated server may read to the front. False: there is none. */
 bool lph_gate_admit(lph_proc *lp);
 
