@@ -1,6 +1,7 @@
 /* What the event loop does with the coroutines that run beside a process: those of the user's whose
  * wait is over, and callbacks of other libraries' loops. */
 #include "process/lsched.h"
+#include "process/save.h"
 
 /* Nobody but the loop has resumed it, so nobody can catch the error: it ends the process. The main
  * chunk and a hub go on. */
@@ -79,6 +80,7 @@ static void run(lph_task *t) {
   lph_outcome o = is_callback ? lph_resume(t, lph_resumer(ctx)) : resume_foreign(t);
   if (o.why == LPH_DIES) foreign_died(t, o.status);
   if (is_process_ending(t)) ph_ready(t->proc->p);
+  if (!is_callback && o.why != LPH_GIVES_WAY) lph_save_background_work(t->proc);
   switch (o.why) {
   case LPH_WAITS:
     return;

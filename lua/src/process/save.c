@@ -122,10 +122,26 @@ int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
   return err;
 }
 
+void lph_request_save(ph_proc *p) {
+  const ph_msg *last = p->mailbox.head ? PH_CONTAINER(p->mailbox.tail, ph_msg, next) : NULL;
+  if (last && last->cls == PH_C_SAVE) return;
+  ph_msg *m = ph_msg_bytes(p->sys, PH_C_SAVE, NULL, 0);
+  if (m) ph_deliver(p, m);
+}
+
+/* With exactly_once, only journalled callbacks may change the state. */
+static bool saves_background_work(const lph_proc *lp) {
+  return lp && lp->module && lp->p->saves && !lp->p->exactly_once;
+}
+
+void lph_save_background_work(const lph_proc *lp) {
+  if (saves_background_work(lp)) lph_request_save(lp->p);
+}
+
 /* The durable server whose commit an answer to this call waits for, or NULL. */
-static inline const lph_proc *holder_of(const lph_task *t, ph_ref from) {
+static inline lph_proc *holder_of(const lph_task *t, ph_ref from) {
   ph_sys *s = t->ctx->sys;
-  const lph_proc *lp = t->proc;
+  lph_proc *lp = t->proc;
   if (!s->some_save) return NULL;
   if (lp && lp->module && lp->p->saves) return lp;
   const ph_proc *p = ph_call_target(s, from);
@@ -133,26 +149,34 @@ static inline const lph_proc *holder_of(const lph_task *t, ph_ref from) {
   return lp && lp->module ? lp : NULL;
 }
 
-static inline void hold_answer(const lph_proc *holder, ph_ref from, ph_msg *m) {
+/* The answer waits for the next save if the server's own code may have changed the state. */
+static inline void hold_answer(const lph_task *t, lph_proc *holder, ph_ref from, ph_msg *m) {
   ph_hub_reply(holder->p, from, m);
-  if (!holder->task) ph_hub_replied(holder->p); /* else its callback may have changed more */
+  if (holder->task) return; /* the end of its callback saves */
+  bool may_have_changed = t->proc == holder || holder->unsaved;
+  if (may_have_changed && saves_background_work(holder)) {
+    holder->unsaved = true;
+    lph_request_save(holder->p);
+  } else {
+    ph_hub_replied(holder->p);
+  }
 }
 
 int lph_save_reply(const lph_task *t, ph_ref from, ph_msg *m) {
-  const lph_proc *holder = holder_of(t, from);
+  lph_proc *holder = holder_of(t, from);
   if (!holder) return ph_reply(t->ctx->sys, 0, from, m);
-  hold_answer(holder, from, m);
+  hold_answer(t, holder, from, m);
   return 0;
 }
 
 int lph_save_refusal(const lph_task *t, ph_ref from, ph_bytes *error) {
-  const lph_proc *holder = holder_of(t, from);
+  lph_proc *holder = holder_of(t, from);
   if (!holder) {
     ph_refuse(t->ctx->sys, from, PH_EREFUSED, error);
     return 0;
   }
   ph_msg *m = ph_msg_shared(t->ctx->sys, PH_C_REFUSAL, error);
   if (!m) return PH_ENOMEM;
-  hold_answer(holder, from, m);
+  hold_answer(t, holder, from, m);
   return 0;
 }

@@ -10,6 +10,11 @@ int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) P
 /* Its two halves. The first packs the state into ctx->packed. */
 int lph_save_pack(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) PH_MUST_CHECK;
 int lph_save_packed(lua_State *L, lph_proc *lp, const void *state, size_t n) PH_MUST_CHECK;
+/* Makes a durable server save after the messages that it has now. Without memory, its next callback
+ * saves. */
+void lph_request_save(ph_proc *p);
+/* A coroutine has run in the name of the process, and outside its callbacks. */
+void lph_save_background_work(const lph_proc *lp);
 /* Checks the value that a callback has returned as the state, at an absolute index. False: the
  * callback fails, with the text on the top. */
 bool lph_accepts_state(lph_ctx *ctx, lua_State *L, int idx);

@@ -1,6 +1,7 @@
 #include "process/sleep.h"
 
 #include "process/outbox.h"
+#include "process/save.h"
 
 /* A callback is under way, a coroutine of the server's waits, or it has an outbox or receipts. */
 static bool is_working(const lph_proc *lp) {
@@ -15,8 +16,7 @@ bool lph_server_is_idle(void *ctx, ph_proc *p, uint64_t *wake_at) {
   if (p->bh != &lph_server_bh || is_working(lp) || lph_has_held_effects(lp)) return false;
   if (lph_timers_are_saved(lp)) return lph_timers_earliest(lp, wake_at) == 0;
   /* The next instance would not know the timers that `init` has set. */
-  ph_msg *save = ph_msg_bytes(p->sys, PH_C_SAVE, NULL, 0);
-  if (save) ph_deliver(p, save);
+  lph_request_save(p);
   return false;
 }
 
