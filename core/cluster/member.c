@@ -129,7 +129,7 @@ static void attach(ph__node *node, ph__link *l, char *address) {
   ph__edges_link(node, true);
   node->down_due = PH_NEVER;
   ph__lost_over(node);
-  node->left = node->disconnected = node->refused = false;
+  node->left = node->disconnected = node->refused = node->refuses = false;
   l->node = node;
   ph__edge_set(node, true);
   c->view_dirty = true; /* it has a way of its own now */

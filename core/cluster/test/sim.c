@@ -128,7 +128,10 @@ static void emit(void *ctx, uint32_t type, uint64_t a, uint64_t b, const void *p
     assert_memory_equal(p, peer->name, len);
   }
   if (type != PH_EV_FRAME) {
+    uint64_t down[2] = {0};
+    if (type == PH_EV_NODE_DOWN) memcpy(down, p, sizeof down);
     record(n, type, a, b, peer->name);
+    n->events[n->event_count - 1].has_ended = down[1] != 0;
     return;
   }
   heard(n, peer, p, len);

@@ -21,7 +21,8 @@ enum { SIM_NODES = 104, SIM_PEERS = 512 };
 typedef struct sim_event {
   uint64_t at, a, b;
   uint32_t type;
-  char text[64]; /* name of the peer, or of whom CONNECTED reached */
+  char text[64];  /* name of the peer, or of whom CONNECTED reached */
+  bool has_ended; /* NODE_DOWN: its address refuses connections */
 } sim_event;
 
 typedef struct sim_peer {

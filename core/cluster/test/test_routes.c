@@ -56,6 +56,30 @@ static void cut_pair_goes_on_over_a_third(void **state) {
   }
 }
 
+static void a_refusal_says_nothing_about_the_loss_of_a_later_link(void **state) {
+  (void)state;
+  for (int is_killed = 0; is_killed < 2; is_killed++) {
+    sim s;
+    sim_world(&s, 1, 3);
+    sim_ms(&s, 1000); /* all know the links of the others */
+    ph_memnet_reject(s.net, 0, 1);
+    assert_true(sim_until(&s, zero_and_one_relayed, 10000));
+    sim_cut(&s, 0, 1, false);
+    assert_true(sim_until(&s, sim_mesh, 20000));
+    expect_no_downs(&s);
+    if (is_killed) {
+      sim_crash(&s, 1);
+    } else {
+      sim_cut(&s, 0, 1, true);
+      sim_cut(&s, 2, 1, true);
+    }
+    sim_ms(&s, 20000);
+    assert_int_equal(sim_told(&s, 0, PH_EV_NODE_DOWN, "n1@sim"), 1);
+    assert_int_equal(sim_last(&s, 0, PH_EV_NODE_DOWN, "n1@sim")->has_ended, is_killed);
+    sim_end(&s);
+  }
+}
+
 /* One end has given the link up, and its word comes only by the third. */
 static void link_that_the_other_end_gave_up(void **state) {
   (void)state;
@@ -631,6 +655,7 @@ int main(void) {
       cmocka_unit_test(killed_node_is_down_everywhere_at_once),
       cmocka_unit_test(reset_is_seen_at_both_ends),
       cmocka_unit_test(a_loss_between_two_ways_repeats_nothing),
+      cmocka_unit_test(a_refusal_says_nothing_about_the_loss_of_a_later_link),
       cmocka_unit_test(relay_keeps_little),
       cmocka_unit_test(flood_over_a_relay_arrives),
       cmocka_unit_test(woken_node_waits_for_the_others),
