@@ -286,6 +286,12 @@ describe("a hub", function()
       assert.is_nil(all[1].error)
     end))
 
+    it("list no node on an observer without members", test(function()
+      local observer = assert(phub.start_link { hub_id = "alone", runs_children = false })
+      assert.same({}, observer:which_children "global")
+      assert(observer:stop())
+    end))
+
     it("find children by their tag", test(function()
       start({ children.spec "a", children.spec "b" }, { metadata = { tag = "red", n = 1 } })
       start({ children.spec "c" }, { metadata = { tag = "blue" } })

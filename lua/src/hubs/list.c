@@ -458,7 +458,8 @@ typedef struct asking {
 /* { { node=, error= } ... }, or nil, err */
 static int make_answers(lua_State *L) {
   const ph_survey *s = lua_touserdata(L, 1);
-  if (s->rows[0].err == PH_ENOTALIVE) return lph_error(L, PH_ENOTALIVE, NULL);
+  bool has_ended = s->count > 0 && s->rows[0].err == PH_ENOTALIVE; /* an observer may be alone */
+  if (has_ended) return lph_error(L, PH_ENOTALIVE, NULL);
   lua_createtable(L, (int)s->count, 0);
   for (size_t i = 0; i < s->count; i++) {
     lua_createtable(L, 0, 2);
