@@ -25,6 +25,8 @@ describe("a start that waits for another child", function()
     local spec = { id = "session-" .. i, start = { "spec.waits", "session" } }
     return phub.start_result.format(phub.future.await(hub:start_child(spec, { awaitable = true })))
   end
+  function desk.handle_cast() end
+  function desk.handle_info() end
   function desk.handle_call(_, msg)
     if msg == "silence" then return gen_server.noreply end
     return msg == "hello" and msg or session(msg) and true
@@ -72,6 +74,15 @@ describe("a start that waits for another child", function()
       work = function() return hub:call("desk", "hello") end
       assert.equal(DEVICES + 1, start(by, "desk"))
     end))
+
+    for _, verb in ipairs { "call", "cast", "send" } do
+      it(("leaves room for the child that its %s starts: %s"):format(verb, by), test(function()
+        work = function(i)
+          return hub[verb](hub, { id = "session-" .. i, start = { "spec.waits", "session" } }, "hello")
+        end
+        assert.equal(DEVICES, start(by))
+      end))
+    end
 
     it("leaves room for the child it stops by id: " .. by, test(function()
       work = function(i)
