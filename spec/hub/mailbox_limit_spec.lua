@@ -66,4 +66,23 @@ describe("messages by id to a local child that does not read", function()
     child.allowed, child.may_start = math.huge, true
     assert.equal(accepted, hub:call("slow", "count", 60000))
   end))
+
+  it("do not keep a waiting cast from starting another child with its spec", with_child(function(hub, child)
+    child.may_start = false
+    phub.gen_server.stop { hub = "limits", child = "slow" }
+    fill(hub, ("x"):rep(MIB))
+
+    local began, verdict, received = phub.future.new(), phub.future.new(), phub.future.new()
+    function child.fail()
+      began:resolve(true)
+      return nil, verdict:await()
+    end
+    function child.listen() return process.spawn_link(function() received:resolve(process.receive()) end) end
+    local first = assert(hub:start_child({ id = "other", start = { "spec.slow", "fail" } }, { awaitable = true }))
+    began:await()
+    process.spawn(function() verdict:resolve "refused" end) -- runs once the sender waits
+    assert(hub:send({ id = "other", start = { "spec.slow", "listen" }, restart = "temporary" }, "hello"))
+    assert.equal("refused", first:await().errors[1].reason)
+    assert.equal("hello", received:await(60000))
+  end))
 end)
