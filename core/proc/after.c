@@ -24,6 +24,13 @@ void ph__after_free(ph_sys *s, ph_refobj *o) {
   ph_free(s->env, a);
 }
 
+/* The node of a named receiver may have restarted since the timer was set. */
+static ph_nodeent *current_node(const after *a) {
+  if (!a->node || a->node->peer) return a->node;
+  ph_nodeent *e = ph_sys_node_named(a->sys, a->node->name, a->node->name_len);
+  return e ? e : a->node;
+}
+
 static void fire(ph_timer *t) {
   after *a = PH_CONTAINER(t, after, timer);
   ph_sys *s = a->sys;
@@ -32,7 +39,7 @@ static void fire(ph_timer *t) {
   /* before sending, which may run code of the host's that cancels this timer */
   ph__ref_remove(s, &a->obj);
   int rc = a->obj.target_pid ? ph_send(s, a->obj.target_pid, m, true)
-                             : ph_send_named(s, a->name, a->n, a->node, m, true);
+                             : ph_send_named(s, a->name, a->n, current_node(a), m, true);
   if (rc) a->msg = m; /* still ours */
   if (rc == PH_ENOMEM && ph__ref_put(s, &a->obj) == 0) {
     if (ph_timer_start(&s->timers, &a->timer, ph_due(s->env, AGAIN_MS)) == 0) return;

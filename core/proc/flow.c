@@ -178,8 +178,9 @@ void ph__flow_deinit(ph_sys *s) {
   ph_index_deinit(&s->full);
 }
 
+/* After a reset, an XOFF may have gone over the new link, so it is taken back. */
 void ph__flow_lost(ph_sys *s, ph_nodeent *e, int err) {
   while (!ph_list_empty(&e->full)) full_end(s, PH_CONTAINER(e->full.next, full, node), err);
   while (!ph_list_empty(&e->throttles))
-    throttle_free(PH_CONTAINER(e->throttles.next, ph__throttle, node));
+    release(PH_CONTAINER(e->throttles.next, ph__throttle, node));
 }

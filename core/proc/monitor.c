@@ -171,6 +171,21 @@ int ph__remote_monitor(ph_sys *s, ph_nodeent *e, ph_proc *p, ph_ref ref, bool is
   return 0;
 }
 
+/* A caller takes DOWN "noproc" to mean that its call was not read, and may repeat it. So a real
+ * exit with that reason is sent as the error of the call. */
+static void remote_monitor_end(ph_sys *s, ph_refobj *o, ph_bytes *reason) {
+  ph_nodeent *e = ph__node_of(s, o->ref);
+  ph_ref ref = o->ref;
+  uint64_t serial = ph_id_serial(o->target_pid);
+  bool would_seem_unread = o->is_call && ph_reason_is(reason, "noproc");
+  ph__ref_remove(s, o);
+  ph_free(s->env, o);
+  if (would_seem_unread)
+    ph__tell_refused(s, e, ref, PH_EEXIT, reason);
+  else
+    ph__tell_down(s, e, ref, reason, serial);
+}
+
 void ph__watched_end(ph_sys *s, ph_refobj *o, ph_bytes *reason) {
   switch ((ph_refkind)o->kind) {
   case PH_R_MONITOR:
@@ -179,15 +194,9 @@ void ph__watched_end(ph_sys *s, ph_refobj *o, ph_bytes *reason) {
   case PH_R_WAITER:
     ph__waiter_end(PH_CONTAINER(o, ph_waiter, obj), PH_EEXIT, NULL, reason);
     break;
-  case PH_R_REMOTE_MONITOR: {
-    ph_nodeent *e = ph__node_of(s, o->ref);
-    ph_ref ref = o->ref;
-    uint64_t serial = ph_id_serial(o->target_pid);
-    ph__ref_remove(s, o);
-    ph_free(s->env, o);
-    ph__tell_down(s, e, ref, reason, serial);
+  case PH_R_REMOTE_MONITOR:
+    remote_monitor_end(s, o, reason);
     break;
-  }
   case PH_R_TIMER: /* see ph_tie_timer */
     ph__ref_remove(s, o);
     ph__after_free(s, o);

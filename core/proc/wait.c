@@ -249,7 +249,8 @@ static int call_remote(ph_sys *s, ph_pid from, ph_nodeent *e, const ph__dest *to
     ph_msg_free(s, m);
     return 0;
   }
-  if (e->xoff || ph__flow_full(s, ph__flow_key(e, to))) return PH_EBUSY;
+  bool is_signal = m->cls == PH_C_STOP && !m->by_id; /* which back-pressure lets pass */
+  if (!is_signal && (e->xoff || ph__flow_full(s, ph__flow_key(e, to)))) return PH_EBUSY;
   int rc = begin(w, ph_pid_make(e->index, to->serial), due);
   if (rc) return rc;
   m->from = from;

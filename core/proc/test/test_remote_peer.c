@@ -104,6 +104,24 @@ static void a_long_mailbox_holds_its_remote_senders_back(void **state) {
   pair_end(&x);
 }
 
+/* An XOFF sent just before its node hears of the reset goes over the new link. */
+static void an_xoff_during_a_reset_does_not_stay_on_one_side(void **state) {
+  (void)state;
+  pair x;
+  pair_init(&x);
+  ph_proc *p = ph_spawn(x.sb, &sleeper, NULL);
+  ph_pid at_a = rig_pid(x.sa, x.sb, p->pid);
+  ph_sys_link_reset(x.sa, x.r.links[0][1]);
+  assert_in_range(fill(&x, at_a), 10000, 20000);
+  ph_sys_link_reset(x.sb, x.r.links[1][0]);
+  while (p->mailbox.count) ph_msg_free(x.sb, ph_recv(p));
+  rig_run(&x.r);
+  assert_int_equal(try_text(x.sa, at_a, false), 0);
+  no_traces(x.sa);
+  no_traces(x.sb);
+  pair_end(&x);
+}
+
 static void senders_by_name_are_held_back_too(void **state) {
   (void)state;
   pair x;
@@ -444,6 +462,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(xoff_stops_those_who_can_wait),
       cmocka_unit_test(a_long_mailbox_holds_its_remote_senders_back),
+      cmocka_unit_test(an_xoff_during_a_reset_does_not_stay_on_one_side),
       cmocka_unit_test(senders_by_name_are_held_back_too),
       cmocka_unit_test(a_peer_can_say_that_so_many_are_full),
       cmocka_unit_test(a_mailbox_is_bounded_for_who_is_not_held_back),
