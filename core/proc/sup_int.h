@@ -30,7 +30,7 @@ struct ph_sup {
   ph_pid from;         /* whom to answer */
   ph_ref ref;
   uint64_t token;
-  ph_pid pid;       /* of the last start */
+  ph_pid pid;       /* of the last start; 0: it has failed */
   ph_bytes *reason; /* ... why it failed; J_END: with what to end */
 };
 
