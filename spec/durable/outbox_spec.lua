@@ -30,6 +30,11 @@ local function setup()
   function actions.spawn() return process.spawn(function() see(nil, "spawn") end) end
   function actions.send_after() return process.send_after(0, witness_pid(), "send_after") end
   function actions.start() return gen_server.start { init = function() return see(nil, "start") or {} end } end
+  local function job(name)
+    return { id = name, restart = "temporary", start = function() return see(nil, name) or process.spawn(os.time) end }
+  end
+  function actions.supervisor() return phub.supervisor.start_link { children = { job "supervisor" } } end
+  function actions.supervised() return phub.supervisor.start_child("supervisor", job "supervised") end
   function actions.timer() return gen_server.timer("timer", 0) end
   function actions.flood()
     for _ = 1, 200 do assert(phub.topic.publish("unheard", ("x"):rep(50000))) end
@@ -72,6 +77,7 @@ local function start_children()
   assert(phub.process.register("witness", witness))
   phub.process.spawn(function()
     local seen = package.loaded.seen
+    assert(phub.process.register("supervisor", assert(phub.supervisor.start_link {})))
     assert(phub.topic.subscribe "news")
     while true do
       if phub.process.receive()[1] == "topic" then seen[#seen + 1] = { what = "publish", at = phub.process.now() } end
@@ -101,7 +107,7 @@ end
 
 describe("what a durable server causes", function()
   local AT_ONCE = { "send", "named", "cast", "hub_send", "hub_cast", "publish", "spawn", "timer" }
-  local WAITING = { "call", "hub_call", "send_after", "start" }
+  local WAITING = { "call", "hub_call", "send_after", "start", "supervisor", "supervised" }
 
   for _, names in ipairs { AT_ONCE, WAITING } do
     for _, name in ipairs(names) do

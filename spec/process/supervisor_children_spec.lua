@@ -3,6 +3,7 @@
 local phub = require "phub"
 local process = require "phub.process"
 local supervisor = require "phub.supervisor"
+local testing = require "phub.testing"
 local supervised = require "spec.support.supervised"
 local inside = require "spec.support.inside"
 local cluster = require "spec.support.cluster"
@@ -32,6 +33,35 @@ describe("supervisor.which_children", function()
     assert.equal("m", supervisor.which_children(sup)[1].modules[1])
     stop(sup)
   end))
+end)
+
+describe("a list of children that is larger than max_message", function()
+  it("is returned", function()
+    local simulated <close> = testing.cluster { nodes = 1, node = { max_message = 65536 } }
+    assert.equal(3000, simulated[1]:run(function()
+      local function start_idle() return process.spawn_link(process.receive) end
+      local children = {}
+      for i = 1, 3000 do children[i] = { id = "child " .. i, start = start_idle } end
+      return #assert(supervisor.which_children(assert(supervisor.start_link { children = children })))
+    end))
+  end)
+end)
+
+describe("a transient child that is not linked, and returns in its first turn", function()
+  for _, waits in ipairs { false, true } do
+    it("runs once if its start function " .. (waits and "has waited" or "has not waited"), inside(function()
+      local runs = 0
+      local function start_job()
+        if waits then process.sleep(1) end
+        return process.spawn(function() runs = runs + 1 end)
+      end
+      local job = { id = "a", start = start_job, restart = "transient" }
+      local sup = assert(supervisor.start_link { children = { job } })
+      assert.equal(0, supervisor.count_children(sup).active)
+      assert.equal(1, runs)
+      stop(sup)
+    end))
+  end
 end)
 
 describe("a supervisor is meant", function()

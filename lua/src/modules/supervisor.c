@@ -9,6 +9,7 @@
 
 #include "modules/modules.h"
 #include "proc/supervisor.h"
+#include "process/outbox.h"
 
 typedef struct starting starting;
 
@@ -168,6 +169,18 @@ typedef struct look {
   ph_msg *reply;
 } look;
 
+/* A copy of the `modules` of the table at idx [-0, +1] */
+static void push_modules(lua_State *L, int idx) {
+  field(L, idx, "modules");
+  int n = (int)lua_rawlen(L, -1);
+  lua_createtable(L, n, 0);
+  for (int i = 1; i <= n; i++) {
+    lua_rawgeti(L, -2, i);
+    lua_rawseti(L, -2, i);
+  }
+  lua_remove(L, -2);
+}
+
 static void push_child(lph_ctx *ctx, lua_State *L, const ph_sup_child *c) {
   const sup_child *sc = c->user;
   lua_createtable(L, 0, 4);
@@ -175,7 +188,7 @@ static void push_child(lph_ctx *ctx, lua_State *L, const ph_sup_child *c) {
   int spec = lua_gettop(L);
   field(L, spec, "id");
   lua_setfield(L, spec - 1, "id");
-  field(L, spec, "modules");
+  push_modules(L, spec);
   lua_setfield(L, spec - 1, "modules");
   lua_pop(L, 1);
   lua_pushstring(L, c->supervisor ? "supervisor" : "worker");
@@ -192,11 +205,10 @@ static void push_count(lua_State *L, const char *key, lua_Integer n) {
   lua_setfield(L, -2, key);
 }
 
-/* (look): makes the reply, a copy in Lua's memory */
+/* (look): makes the reply. It stays on this node, so max_message does not apply. */
 static int make_reply(lua_State *L) {
   look *k = lua_touserdata(L, 1);
   lua_Integer n = 0, active = 0, supervisors = 0;
-  int err;
   luaL_checkstack(L, 10, NULL);
   lua_newtable(L);
   for (ph_sup_child *c = NULL; (c = ph_sup_next(k->sup, c)); n++) {
@@ -212,8 +224,9 @@ static int make_reply(lua_State *L) {
     push_count(L, "supervisors", supervisors);
     push_count(L, "workers", n - supervisors);
   }
-  char path[LPH_PATH] = "children";
-  k->reply = lph_msg(k->ctx, L, lua_gettop(L), PH_C_REPLY, false, path, sizeof path, &err);
+  uint32_t slot = lph_slot_new(k->ctx, L);
+  k->reply = ph_msg_host(lph_sys(k->ctx), PH_C_REPLY, slot);
+  if (!k->reply) lph_slot_drop(k->ctx, slot);
   return 0;
 }
 
@@ -359,8 +372,7 @@ static int answered(lua_State *L, int status, lua_KContext k) {
   return push_answer(L, t->ctx, m, gives_pid);
 }
 
-/* sup_start(config, children) -> pid or nil, err */
-static int sup_start(lua_State *L) {
+static int start_now(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_sup_config cfg;
   ph_sup *sup;
@@ -391,6 +403,11 @@ static int sup_start(lua_State *L) {
   }
   *lph_wait_user(t) = (void *)(uintptr_t)PH_SUP_INIT;
   return lph_wait(L, t, answered);
+}
+
+/* sup_start(config, children) -> pid or nil, err */
+static int sup_start(lua_State *L) {
+  return lph_after_commit(L, start_now);
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */
@@ -440,18 +457,30 @@ static int request(lua_State *L, ph_sup_op op) {
   return lph_wait(L, t, answered);
 }
 
-/* sup_start_child(supervisor, child): a table as Lua has made it */
-static int sup_start_child(lua_State *L) {
+static int start_child_now(lua_State *L) {
   luaL_checktype(L, 2, LUA_TTABLE);
   return request(L, PH_SUP_ADD);
 }
 
-static int sup_terminate_child(lua_State *L) {
+static int terminate_child_now(lua_State *L) {
   return request(L, PH_SUP_TERMINATE);
 }
 
-static int sup_restart_child(lua_State *L) {
+static int restart_child_now(lua_State *L) {
   return request(L, PH_SUP_RESTART);
+}
+
+/* sup_start_child(supervisor, child): a table as Lua has made it */
+static int sup_start_child(lua_State *L) {
+  return lph_after_commit(L, start_child_now);
+}
+
+static int sup_terminate_child(lua_State *L) {
+  return lph_after_commit(L, terminate_child_now);
+}
+
+static int sup_restart_child(lua_State *L) {
+  return lph_after_commit(L, restart_child_now);
 }
 
 static int sup_delete_child(lua_State *L) {
