@@ -530,6 +530,15 @@ describe("process.yield", function()
     eventually(function() return #order == 4 end)
     assert.same({ "a", "b", "a", "b" }, order)
   end))
+
+  it("lets others run first if the caller has sent itself a message", inside(function()
+    local has_run = false
+    process.send(process.self(), "own")
+    process.spawn(function() has_run = true end)
+    process.yield()
+    assert.is_true(has_run)
+    assert.equal("own", process.receive(0))
+  end))
 end)
 
 describe("light userdata that is not phub's", function()

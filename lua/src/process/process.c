@@ -331,11 +331,18 @@ static int wait_until(lua_State *L, lph_ctx *ctx, uint64_t due, lua_KFunction th
   return lph_wait(L, t, then);
 }
 
+static int give_way_again(lua_State *L, int status, lua_KContext then) {
+  (void)status;
+  return lph_give_way(L, lph_of(L), (lua_KFunction)then);
+}
+
 int lph_give_way(lua_State *L, lph_ctx *ctx, lua_KFunction then) {
   lph_task *t = ctx->cur;
   ph_yield(ctx->sys);
-  if (t->L == L && t->kind == LPH_T_PROC) return lua_yieldk(L, 0, 0, then);
-  return wait_until(L, ctx, 0, then);
+  if (t->L != L || t->kind != LPH_T_PROC) return wait_until(L, ctx, 0, then);
+  /* A message to itself has already queued the process, perhaps ahead of others. */
+  if (ph_wants_turn(t->proc->p)) return lua_yieldk(L, 0, (lua_KContext)then, give_way_again);
+  return lua_yieldk(L, 0, 0, then);
 }
 
 /* ---- state
