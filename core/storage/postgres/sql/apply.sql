@@ -1,6 +1,7 @@
 -- The operations at the positions `ordered`, one at a time. Returns `outcomes` with theirs.
+-- `places` is the result of phub.lock_changes. A place is outdated once the batch has changed its row.
 create or replace function phub.apply_each(h bigint, me bigint, kinds bigint[], ids bytea[],
-  ns bigint[], ms bigint[], a_bytes bytea[], b_bytes bytea[], ordered int[], outcomes bytea)
+  ns bigint[], ms bigint[], a_bytes bytea[], b_bytes bytea[], places tid[], ordered int[], outcomes bytea)
 returns bytea language plpgsql as $$
 declare
   outcome int;
@@ -12,11 +13,20 @@ begin
     if kinds[i] in (7, 15) then
       continue when ids[i] is distinct from saved;
       if kinds[i] = 7 and b_bytes[i] <> '' then -- RECORD
+        if places[i] is not null then
+          update phub.record set value = b_bytes[i] where ctid = places[i];
+          continue when found;
+        end if;
         insert into phub.record (hub, id, key, value) values (h, ids[i], a_bytes[i], b_bytes[i])
           on conflict (hub, id, digest) do update set value = excluded.value;
       elsif kinds[i] = 7 then
         delete from phub.record where hub = h and id = ids[i] and digest = sha256(a_bytes[i]);
       elsif b_bytes[i] <> '' then -- FIELDS
+        if places[i] is not null then
+          update phub.fields set version = ns[i], type = convert_from(a_bytes[i], 'UTF8'),
+            fields = convert_from(b_bytes[i], 'UTF8')::jsonb where ctid = places[i];
+          continue when found;
+        end if;
         insert into phub.fields (hub, id, version, type, fields) values (h, ids[i], ns[i],
             convert_from(a_bytes[i], 'UTF8'), convert_from(b_bytes[i], 'UTF8')::jsonb)
           on conflict (hub, id) do update
@@ -49,6 +59,11 @@ begin
           (select state from phub.child where hub = h and id = ids[i]), '', may_wait);
         may_wait := may_wait and outcome <> 5;
       end if;
+    elsif kinds[i] = 9 then -- The usual RELEASE takes one statement.
+      update phub.child set owner = 0, due = nullif(ns[i], 9223372036854775807)
+        where ctid = (select ctid from phub.child where hub = h and id = ids[i]
+          and owner = me and coalesce(due, 0) = 0 for no key update skip locked);
+      if found then outcome := 1; end if;
     elsif kinds[i] = 12 then
       outcome := phub.close(h, ns[i], ms[i]);
     elsif kinds[i] = 19 then
@@ -71,44 +86,46 @@ end $$;
 -- The RECORD and FIELDS operations of children whose rows are locked. The last change of a record
 -- counts. "is true" turns a join with `saved` into a hashed lookup.
 create or replace function phub.apply_parts(h bigint, saved bytea[], kinds bigint[], ids bytea[],
-  ns bigint[], a_bytes bytea[], b_bytes bytea[]) returns void language plpgsql as $$
+  ns bigint[], a_bytes bytea[], b_bytes bytea[], places tid[]) returns void language plpgsql as $$
 begin
   if 7 = any (kinds) then
     with latest as (
-      select distinct on (id, a) id, a, b
-      from unnest(kinds, ids, a_bytes, b_bytes) with ordinality u(kind, id, a, b, n)
+      select distinct on (id, a) id, a, b, place
+      from unnest(kinds, ids, a_bytes, b_bytes, places) with ordinality u(kind, id, a, b, place, n)
       where kind = 7 and (id in (select unnest(saved))) is true order by id, a, n desc
     ), removed as (
-      delete from phub.record where ctid = any (array(
-        select (select ctid from phub.record r
-          where r.hub = h and r.id = l.id and r.digest = sha256(l.a))
-        from latest l where b = ''))
+      delete from phub.record where ctid = any (array(select place from latest where b = ''))
+    ), updated as (
+      update phub.record r set value = l.b from latest l
+        where l.place is not null and l.b <> '' and r.ctid = l.place
     )
-    insert into phub.record (hub, id, key, value) select h, id, a, b from latest where b <> ''
-      on conflict (hub, id, digest) do update set value = excluded.value;
+    insert into phub.record (hub, id, key, value)
+      select h, id, a, b from latest where place is null and b <> '';
   end if;
   if 15 = any (kinds) then
     with latest as (
-      select distinct on (id) id, version, a, b
-      from unnest(kinds, ids, ns, a_bytes, b_bytes) with ordinality u(kind, id, version, a, b, n)
+      select distinct on (id) id, version, a, b, place
+      from unnest(kinds, ids, ns, a_bytes, b_bytes, places)
+        with ordinality u(kind, id, version, a, b, place, n)
       where kind = 15 and (id in (select unnest(saved))) is true order by id, n desc
     ), removed as (
-      delete from phub.fields where ctid = any (array(
-        select (select ctid from phub.fields f where f.hub = h and f.id = l.id)
-        from latest l where b = ''))
+      delete from phub.fields where ctid = any (array(select place from latest where b = ''))
+    ), updated as (
+      update phub.fields f set version = l.version, type = convert_from(l.a, 'UTF8'),
+          fields = convert_from(l.b, 'UTF8')::jsonb
+        from latest l where l.place is not null and l.b <> '' and f.ctid = l.place
     )
     insert into phub.fields (hub, id, version, type, fields)
       select h, id, version, convert_from(a, 'UTF8'), convert_from(b, 'UTF8')::jsonb
-      from latest where b <> ''
-      on conflict (hub, id) do update
-        set version = excluded.version, type = excluded.type, fields = excluded.fields;
+      from latest where place is null and b <> '';
   end if;
 end $$;
 
 -- The SAVE and KEEP operations whose rows are held and can be locked at once, with their parts.
 -- Returns their positions and ids.
 create or replace function phub.apply_saves(h bigint, me bigint, kinds bigint[], ids bytea[],
-  ns bigint[], ms bigint[], a_bytes bytea[], b_bytes bytea[], out done int[], out saved bytea[])
+  ns bigint[], ms bigint[], a_bytes bytea[], b_bytes bytea[], places tid[],
+  out done int[], out saved bytea[])
 language plpgsql as $$
 begin
   with locked as materialized (
@@ -123,7 +140,7 @@ begin
   select coalesce(array_agg(n), '{}'), coalesce(array_agg(id), '{}') into done, saved from (
     select n, id from updated
     union all select n, id from locked where kind = 17 and place is not null) held;
-  perform phub.apply_parts(h, saved, kinds, ids, ns, a_bytes, b_bytes);
+  perform phub.apply_parts(h, saved, kinds, ids, ns, a_bytes, b_bytes, places);
 end $$;
 
 -- The operations of a batch. Those that may wait for a row run in the order of their ids, so that
@@ -136,16 +153,17 @@ declare
   -- Sets copy their values several times, and beyond work_mem to temporary files.
   suits_sets constant boolean := cardinality(kinds) >= 16
     and pg_column_size(a_bytes) < 1000000 - pg_column_size(b_bytes);
-  blocked bytea[]; -- the children whose records or fields are locked
+  places tid[];
   saves record;
   i int;
 begin
   if kinds && '{7, 15}' and not 14 = any (kinds) then
-    blocked := phub.lock_changes(h, kinds, ids, a_bytes, b_bytes);
+    places := phub.lock_changes(h, kinds, ids, a_bytes, b_bytes);
   end if;
-  if blocked is not null then -- Without its save, the parts of a child are ignored.
+  if '(0,0)' = any (places) then -- Without its save, the parts of a child are ignored.
     for i in select n from unnest(kinds, ids) with ordinality u(kind, id, n)
-      where kind in (6, 17) and (id in (select unnest(blocked))) is true
+      where kind in (6, 17)
+        and (id in (select id from unnest(ids, places) p(id, place) where place = '(0,0)')) is true
     loop
       kinds[i] := 0;
       outcomes := set_byte(outcomes, i - 1, 5);
@@ -156,15 +174,15 @@ begin
     if cardinality(ids) <> 1 then
       ordered := array(select n from unnest(ids) with ordinality u(id, n) order by id, n);
     end if;
-    return phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, ordered, outcomes);
+    return phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, places, ordered, outcomes);
   end if;
 
   if not kinds <@ '{6, 7, 15, 17}' then
     ordered := array(select n from unnest(kinds, ids) with ordinality u(kind, id, n)
       where kind not in (6, 7, 15, 17) order by id, n);
-    outcomes := phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, ordered, outcomes);
+    outcomes := phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, places, ordered, outcomes);
   end if;
-  saves := phub.apply_saves(h, me, kinds, ids, ns, ms, a_bytes, b_bytes);
+  saves := phub.apply_saves(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, places);
   foreach i in array saves.done loop
     outcomes := set_byte(outcomes, i - 1, 1);
   end loop;
@@ -173,5 +191,5 @@ begin
   end if;
   ordered := array(select n from unnest(kinds, ids) with ordinality u(kind, id, n)
     where kind in (6, 7, 15, 17) and id not in (select unnest(saves.saved)) order by id, n);
-  return phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, ordered, outcomes);
+  return phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, places, ordered, outcomes);
 end $$;

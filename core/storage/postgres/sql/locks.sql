@@ -42,20 +42,20 @@ begin
 end $$;
 
 -- Locks the existing rows of a batch's RECORD and FIELDS operations, as strongly as the change needs.
--- Returns the ids of the children for which that has failed, or null.
+-- Returns for each operation the place of its row: null if it has none, and (0,0) if another
+-- transaction has locked it.
 create or replace function phub.lock_changes(h bigint, kinds bigint[], ids bytea[], a_bytes bytea[],
-  b_bytes bytea[]) returns bytea[] language plpgsql as $$
+  b_bytes bytea[]) returns tid[] language plpgsql as $$
 begin
-  -- In a select list, unnest does not copy large values to temporary files.
-  return (select array_agg(id) from (select unnest(kinds) as kind, unnest(ids) as id,
-      unnest(a_bytes) as a, unnest(b_bytes) as b) u
-    where case kind
-      when 7 then (select case when u.b = ''
-          then not exists (select from phub.record where ctid = r.ctid for update skip locked)
-          else not exists (select from phub.record where ctid = r.ctid for no key update skip locked) end
+  return array(select case kind
+      when 7 then (select coalesce(case when u.b = ''
+          then (select ctid from phub.record where ctid = r.ctid for update skip locked)
+          else (select ctid from phub.record where ctid = r.ctid for no key update skip locked) end, '(0,0)')
         from phub.record r where r.hub = h and r.id = u.id and r.digest = sha256(u.a))
-      when 15 then (select case when u.b = ''
-          then not exists (select from phub.fields where ctid = f.ctid for update skip locked)
-          else not exists (select from phub.fields where ctid = f.ctid for no key update skip locked) end
-        from phub.fields f where f.hub = h and f.id = u.id) end);
+      when 15 then (select coalesce(case when u.b = ''
+          then (select ctid from phub.fields where ctid = f.ctid for update skip locked)
+          else (select ctid from phub.fields where ctid = f.ctid for no key update skip locked) end, '(0,0)')
+        from phub.fields f where f.hub = h and f.id = u.id) end
+    -- In a select list, unnest does not copy large values to temporary files.
+    from (select unnest(kinds) as kind, unnest(ids) as id, unnest(a_bytes) as a, unnest(b_bytes) as b) u);
 end $$;
