@@ -63,4 +63,31 @@ describe("a call to a process that waits for the caller", function()
     assert.matches("wait for each other's replies: <[^>]+> %(child customer of hub shop%), "
       .. "<[^>]+> %(child order of hub shop%)\n", p.errors)
   end)
+
+  for how, dest in pairs { name = "other", id = "{ hub = 'shop', child = other }" } do
+    it("is logged if it is a stop by " .. how, function()
+      local p = os_process.lua(([[
+        local phub = require "phub"
+        local pair = { init = function(other) return other end }
+        function pair.start(id, other) return phub.gen_server.start_link(pair, other, { name = id }) end
+        function pair.handle_cast(other)
+          phub.process.yield()
+          phub.gen_server.stop(%s)
+        end
+        package.loaded.pair = pair
+        phub.run(function()
+          local hub = assert(phub.start_link { hub_id = "shop" })
+          local specs = { { id = "a", start = { "pair", "start", { "a", "b" } } },
+            { id = "b", start = { "pair", "start", { "b", "a" } } } }
+          hub:start_children(specs, { awaitable = true }):await()
+          hub:cast("a", "stop the other")
+          hub:cast("b", "stop the other")
+          print(select(2, hub:call("a", "answer", 20)).code)
+          phub.process.kill(hub:get_pid "a", "kill")
+        end) ]]):format(dest))
+      assert.same({ code = 0 }, p:wait())
+      assert.equal("timeout\n", p.out)
+      assert.matches("without a time limit these processes wait for each other's replies", p.errors)
+    end)
+  end
 end)
