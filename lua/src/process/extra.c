@@ -3,6 +3,8 @@
 #include "process/lsched.h"
 #include "process/save.h"
 
+enum { HELD_POLL_MS = 20 };
+
 /* Nobody but the loop has resumed it, so nobody can catch the error: it ends the process. The main
  * chunk and a hub go on. */
 static void foreign_died(lph_task *t, int status) {
@@ -48,6 +50,16 @@ static bool is_left_to_caller(const lph_task *t) {
 static bool must_stand_back(const lph_task *t) {
   if (t->kind == LPH_T_FOREIGN) return is_left_to_caller(t);
   return t->state != LPH_PREEMPTED && t->proc && t->proc->computes;
+}
+
+/* True while the hub holds its server, whose state may be elsewhere: a change would be lost. A
+ * callback that still runs may be waiting for the coroutine. */
+static bool is_server_held(const lph_task *t) {
+  const lph_proc *lp = t->proc;
+  if (t->state != LPH_PLAIN_WOKEN || !lp || !lp->module || lp->task) return false;
+  const ph_msg *next = lp->p->mailbox.head;
+  bool is_about_to_end = next && next->cls == PH_C_EXIT && next->ref == PH_FINAL_SIGNAL;
+  return lp->p->held || is_about_to_end;
 }
 
 /* Lua's own functions, which a library may have kept, can close a coroutine or move it on unseen.
@@ -103,6 +115,7 @@ static void run(lph_task *t) {
 static void run_when_due(lph_task *t) {
   PH_ASSERT(lph_may_resume(t, LPH_BY_SCHEDULER));
   if (is_process_ending(t)) return; /* it is closed then */
+  if (is_server_held(t) && lph_put_off_until(t, lph_due(t->ctx, HELD_POLL_MS)) == 0) return;
   if (must_stand_back(t) && lph_put_off(t) == 0) return;
   if (t->kind == LPH_T_CALLBACK || is_where_it_stopped(t))
     run(t);
