@@ -126,6 +126,7 @@ void ph__leave_begin(ph_hub *h) {
   ph__pins_drop(h);
   ph__event_shutdown(h, "shutdown");
   ph__leave_timed(h);
+  if (h->self.leaving) ph__children_hurry(h);
   h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
   if (h->life.stop_deadline > h->node->leave_due) h->node->leave_due = h->life.stop_deadline;
   h->life.joins_due = ph_due(h->env, GRACE_MS);

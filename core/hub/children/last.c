@@ -26,6 +26,14 @@ static uint64_t patience(const ph_child *c) {
   return c->spec->shutdown == PH_SHUTDOWN_BRUTAL ? PATIENCE_MS : c->spec->shutdown;
 }
 
+/* Only the process changes this number, whatever is sent to it meanwhile. */
+static uint32_t count_before_mark(const ph_proc *p) {
+  uint32_t count = 0, before_mark = 0;
+  for (const ph_msg *m = p->mailbox.head; m; m = m->next, count++)
+    if (m->cls == PH_C_MARK) before_mark = count;
+  return before_mark;
+}
+
 /* false: it has read all, takes no messages, or there is no memory for the mark */
 static bool mark(ph_hub *h, ph_child *c) {
   if (c->stuck || !has_mail(c) || !ph__child_extra(c)) return false;
@@ -33,7 +41,7 @@ static bool mark(ph_hub *h, ph_child *c) {
   if (!m) return false;
   ph_deliver(c->proc, m);
   c->reads = true;
-  c->extra->instance.unread = (uint32_t)c->proc->mailbox.count;
+  c->extra->instance.unread = count_before_mark(c->proc);
   h->children.reading++;
   ph__child_allow_time(c, patience(c));
   return c->reads;
@@ -51,7 +59,7 @@ void ph__child_read(ph_child *c, bool all) {
 }
 
 void ph__child_looks(ph_child *c) {
-  uint32_t unread = (uint32_t)c->proc->mailbox.count;
+  uint32_t unread = count_before_mark(c->proc);
   if (unread == c->extra->instance.unread || !ph__leave_left(c->hub)) {
     c->stuck = true;
     ph__child_read(c, false);
