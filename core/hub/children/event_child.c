@@ -107,7 +107,8 @@ static void goes(ph_hub *h, ph_event_type type, const ph_row *r, const ph_intent
 
 void ph__event_leaves(const ph_child *c) {
   ph_hub *h = c->hub;
-  ph_event_type type = c->ran ? PH_E_MIGRATED : PH_E_FORWARDED;
+  bool is_asleep = c->spec->sleep_after && !c->wanted;
+  ph_event_type type = c->ran || is_asleep ? PH_E_MIGRATED : PH_E_FORWARDED;
   if (!ph__event_wanted(&h->events, type)) return;
   const ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
   const ph_nodeent *to = in ? target(c) : NULL; /* else it was stopped */

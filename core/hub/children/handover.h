@@ -79,6 +79,7 @@ typedef struct ph_move {
   uint8_t tries;
   uint8_t refusals;     /* by new places, since this node began to leave */
   bool is_reported;     /* the state counts as lost */
+  bool has_warned;      /* of a failed try */
   bool committed_early; /* in this view, so that no answer to it can have been lost */
   bool answered;        /* the process that was asked has answered, or failed to: see err */
   bool late;            /* the timer has fired */
