@@ -113,7 +113,7 @@ describe("a drain", function()
     end)
   end
 
-  it("leaves phub status failing if children crash elsewhere soon after it has ended", function()
+  it("fails, and leaves phub status failing, if children crash soon after they have arrived elsewhere", function()
     local site <close> = open(DURABLE)
     local cluster = site.cluster
     for number = 2, 3 do
@@ -125,7 +125,7 @@ describe("a drain", function()
         end
       end)
     end
-    command(cluster[1], { "drain", cluster[1].name })
+    assert.equal(1, (command(cluster[1], { "drain", cluster[1].name, "--timeout", "10" })))
     cluster:sleep(3000)
     for _ = 1, 10 do
       assert.equal(1, (command(cluster[2], { "status" })))

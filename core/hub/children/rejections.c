@@ -147,7 +147,7 @@ void ph__record_crash(ph_child *c, const ph_proc *p, ph_bytes *reason) {
 
 bool ph__crashes_at_once(const ph_child *c) {
   const record *x = find(c->hub, c->row);
-  return x && x->fault == PH_FAULT_CRASH && x->count >= CRASHES;
+  return x && x->fault == PH_FAULT_CRASH && x->count > CRASHES;
 }
 
 void ph__rejection_runs(const ph_child *c) {

@@ -43,6 +43,8 @@ bool ph__crashes_at_once(const ph_child *c);  /* after each start */
 bool ph__has_rejection(ph_hub *h, const ph_row *r);
 
 /* ---- testimony.c */
+/* True if the child has crashed on the fact's node, and was restarted less than `ms` ago. */
+bool ph__has_crashed_within(const ph_hub *h, const ph_fact *f, uint64_t ms);
 void ph__note_departure(ph_hub *h, const ph_member *m); /* Its children are about to go. */
 ph_testimony ph__testimony_for(ph_hub *h, const ph_row *r, const ph_member *m);
 

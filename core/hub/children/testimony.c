@@ -33,14 +33,14 @@ static uint8_t number_name(ph_hub *h, const ph_member *m) {
   return ++all->departed_count;
 }
 
-static bool has_crashed_recently(const ph_hub *h, const ph_fact *f) {
+bool ph__has_crashed_within(const ph_hub *h, const ph_fact *f, uint64_t ms) {
   uint64_t restarted_at = f->owner->restarted_at[f->row->hash % PH_RESTART_SLOTS];
-  return f->has_crashed && ph_now(h->env) - restarted_at < PH_MS(RECOVERY_MS);
+  return f->has_crashed && (ph_now(h->env) - restarted_at) / PH_MS(1) < ms;
 }
 
 /* A sleeper may have come there asleep. A child that keeps crashing runs now and then. */
 static bool has_worked(const ph_hub *h, const ph_fact *f) {
-  return ph__has_run(f) && f->last != 0 && !has_crashed_recently(h, f);
+  return ph__has_run(f) && f->last != 0 && !ph__has_crashed_within(h, f, RECOVERY_MS);
 }
 
 void ph__note_departure(ph_hub *h, const ph_member *m) {

@@ -137,6 +137,20 @@ static void a_drain_ends_when_nobody_is_left_to_take_the_children(void **state) 
   hs_free(s);
 }
 
+static void a_drain_waits_for_its_only_target_while_that_is_stalled(void **state) {
+  (void)state;
+  hs *s = hs_world(7, 2);
+  drain x;
+  hs_start_all(s, 0, 0, KIDS, "ok");
+  int had = hs_live_on(s, 1, HS_IDS);
+  hs_away(s, 0, TIME / 2);
+  assert_int_equal(begin(s, 1, &x), 0);
+  await(s, &x, 0);
+  assert_int_equal(x.d.moved, had);
+  assert_int_equal(hs_live_on(s, 0, HS_IDS), KIDS);
+  hs_free(s);
+}
+
 static void a_drain_can_be_called_off(void **state) {
   (void)state;
   hs *s = world("hot_swap handover=true");
@@ -174,6 +188,7 @@ int main(void) {
       cmocka_unit_test(a_child_that_no_other_node_can_run_is_kept),
       cmocka_unit_test(the_last_nodes_run_all_though_they_are_drained),
       cmocka_unit_test(a_drain_ends_when_nobody_is_left_to_take_the_children),
+      cmocka_unit_test(a_drain_waits_for_its_only_target_while_that_is_stalled),
       cmocka_unit_test(a_drain_can_be_called_off),
       cmocka_unit_test(no_view_comes_back),
   };

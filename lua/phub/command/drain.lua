@@ -16,7 +16,8 @@ return {
   summary = "moves all children off a node, and places no new children there",
   notes = [[
 The node keeps running, and stays drained until you use --undo or restart it. FORCED counts children that were moved
-although they had asked to stay. KEPT counts children that no other node can run.
+although they had asked to stay. KEPT counts children that no other node can run. A child has moved once it has run
+elsewhere for 2 s without a crash.
 Exits with 1 if children are left on the node, are down or have lost their state, or if a hub could not be drained.]],
   arguments = "NODE",
   least = 1,

@@ -8,6 +8,9 @@ local moves = {}
 ---@class phub.move_options
 ---@field timeout? number  ms, default 60000
 
+---@class phub.drain_options: phub.move_options
+---@field quiet_time? number  ms for which the moved children must run without a crash, default 0
+
 ---@class phub.drained
 ---@field moved integer  children that have gone to other nodes
 ---@field forced integer  the same, though they had asked to stay (`process.stay`)
@@ -17,13 +20,16 @@ local moves = {}
 
 local TIMEOUT = 60000
 local HELD = "migrate_child would wait for this call of handle_migration, which has to move child %s itself"
-local rules = { timeout = schema.ms }
+local RULES = {
+  drain = { timeout = schema.ms, quiet_time = schema.ms },
+  migrate_child = { timeout = schema.ms },
+}
 
 -- The timeout in the options, which are argument n of the function `name`; or nil and an error.
 local function timeout_of(n, name, options)
   if options == nil then return TIMEOUT end
   if type(options) ~= "table" then schema.argerror(n, name, "table", options, 4) end
-  local key, message = schema.check(options, rules)
+  local key, message = schema.check(options, RULES[name])
   if key ~= nil then return core.refuse("invalid_option", tostring(key), message) end
   return options.timeout or TIMEOUT
 end
@@ -35,7 +41,7 @@ function moves.drain(hub, options)
   if not timeout then return nil, wrong end
   core.check_wait()
   local over
-  over, err = core.hub_drain(hub, timeout)
+  over, err = core.hub_drain(hub, timeout, options and options.quiet_time or 0)
   if not over then return nil, err end
   return over:await(math.huge)
 end

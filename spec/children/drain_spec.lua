@@ -1,0 +1,89 @@
+-- What a drain reports, and what it leaves behind when it fails.
+local phub = require "phub"
+local testing = require "phub.testing"
+
+local function setup(config)
+  local job = {}
+  function job.start() return phub.gen_server.start_link(job) end
+  function job.init()
+    if job.crashes_after then phub.gen_server.timer("crash", job.crashes_after) end
+    return {}
+  end
+  function job.handle_info() error "no licence on this node" end
+  function job.handle_call(_, stays)
+    phub.process.stay(stays)
+    return phub.node.self()
+  end
+  package.loaded.job = job
+  assert(phub.start_link { hub_id = "h", dsup_limit_action = config.limit_action })
+end
+
+local function form(config)
+  local cluster = testing.cluster { nodes = 2, timeout = 200000, setup = function() setup(config or {}) end }
+  cluster[1]:run(function()
+    assert(phub.call("h", { id = "a", start = { "job", "start" } }, false))
+    assert(phub.migrate_child("h", "a", phub.node.self()))
+  end)
+  return cluster
+end
+
+describe("a drain that fails on its way", function()
+  -- The child defers its move to the second node, which then goes and comes back. Returns where the child ends up.
+  local function fail_drain(cluster)
+    cluster[1]:run(function()
+      assert(phub.call("h", "a", true))
+      phub.process.spawn(function() _G.code = select(2, phub.drain "h").code end)
+    end)
+    cluster:sleep(1000)
+    cluster[2]:kill()
+    cluster:settle()
+    cluster:sleep(1000)
+    assert.equal("no_target_nodes", cluster[1]:run(function() return _G.code end))
+    cluster[2]:start()
+    cluster:settle()
+    return cluster[1]:run(function()
+      phub.call("h", "a", false)
+      return (phub.migrate_child("h", "a", phub.node.self())) or false
+    end)
+  end
+
+  it("lets the node take children again", function()
+    local cluster <close> = form()
+    assert.is_true(fail_drain(cluster))
+  end)
+
+  it("does not undo an earlier drain", function()
+    local cluster <close> = form()
+    cluster[2]:run(function() package.loaded.job.start = function() return nil, "not here" end end)
+    assert.equal(1, cluster[1]:run(function() return phub.drain("h", { timeout = 100 }).kept end))
+    assert.is_false(fail_drain(cluster))
+  end)
+end)
+
+describe("a drain with a `quiet_time`", function()
+  local function drain(node)
+    return node:run(function() return assert(phub.drain("h", { timeout = 20000, quiet_time = 2000 })) end)
+  end
+
+  for _, limit_action in ipairs { "backoff", "restart_all" } do
+    for _, ms in ipairs { 100, 1900 } do
+      it(("keeps a child that crashes %d ms after each start elsewhere, under %s"):format(ms, limit_action), function()
+        local cluster <close> = form { limit_action = limit_action }
+        cluster[2]:run(function() package.loaded.job.crashes_after = ms end)
+        assert.same({ moved = 0, forced = 0, kept = 1 }, drain(cluster[1]))
+      end)
+    end
+  end
+
+  it("counts a child that has crashed once as moved, before its timeout", function()
+    local cluster <close> = form()
+    cluster[2]:run(function()
+      local job = package.loaded.job
+      job.crashes_after = 100
+      function job.terminate() job.crashes_after = nil end
+    end)
+    local began = cluster:now()
+    assert.same({ moved = 1, forced = 0, kept = 0 }, drain(cluster[1]))
+    assert.is_true(cluster:now() - began < 20000)
+  end)
+end)
