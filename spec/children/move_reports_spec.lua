@@ -74,7 +74,9 @@ it("the first instances of a replicated child do not count as moves", function()
     local future = assert(phub.start_child("pair", { id = "s", start = { "server", "start" } }, { awaitable = true }))
     assert(future:await().status == "ok")
   end)
-  for _, node in ipairs(cluster) do assert.equal(0, node:run(function() return phub.metrics().child_moves_total end)) end
+  for _, node in ipairs(cluster) do
+    assert.equal(0, node:run(function() return phub.metrics().child_moves_total end))
+  end
 end)
 
 for _, was_deferred in ipairs { false, true } do
