@@ -116,6 +116,19 @@ describe("README.md", function()
     logs.assert_empty(errors)
   end)
 
+  it("has a counter that `phub inspect` shows with the printed lines, apart from their numbers", function()
+    local one, two = start_nodes()
+    local command, shown = readme:match "%$ (phub inspect [^\n]*)\n(.-)%.%.%.\n```"
+    local result, out, errors = os_process.sh("lua5.4 lua/bin/" .. command, 60000, { env = env })
+    assert.same({ code = 0 }, result, errors)
+    local function without_numbers(text) return (text:gsub("%([^()]* so far%)", "(so far)"):gsub("%d+", "N")) end
+    for line in shown:gmatch "[^\n]+" do
+      assert.truthy(without_numbers(out):find(without_numbers(line), 1, true), out)
+    end
+    one:kill()
+    two:kill()
+  end)
+
   it("has a counter that restarts on the other node after a crash", function()
     local one, two = start_nodes()
     one:kill()
