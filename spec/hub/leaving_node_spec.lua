@@ -218,7 +218,7 @@ describe("a node that leaves as a busy child begins to move", function()
     function counter.init() return { read = {} } end
     function counter.handle_call(state) return state.read end
     function counter.handle_cast(state, message)
-      if message == "work" then phub.process.sleep(500) end
+      if message == "work" then phub.process.sleep(counter.work or 500) end
       table.insert(state.read, message)
     end
   end
@@ -228,10 +228,10 @@ describe("a node that leaves as a busy child begins to move", function()
     assert(phub.start_link { hub_id = "a", migration_strategy = migration })
   end
 
-  local function move_later(target)
+  local function move_later(target, after, id)
     phub.process.spawn(function()
-      phub.process.sleep(100)
-      assert(phub.migrate_child("a", "counter", target))
+      phub.process.sleep(after or 100)
+      assert(phub.migrate_child("a", id or "counter", target))
     end)
   end
 
@@ -260,6 +260,41 @@ describe("a node that leaves as a busy child begins to move", function()
       end
     end)
   end
+
+  -- A hub ends only in one of its turns.
+  local function keep_hub_busy()
+    phub.process.spawn(function()
+      while phub.ask_again "a" do phub.process.sleep(2) end
+    end)
+  end
+
+  local function play_beside_slow_move(moves_after)
+    local cluster <close> = testing.cluster { nodes = 3, delays = { network = 20 }, setup = define_counter }
+    for _, node in ipairs(cluster) do node:run(start_hub, "cold_swap") end
+    cluster:settle()
+    for _, id in ipairs { "counter", "slow" } do
+      cluster[1]:run(start_here, "a", { id = id, start = { "counter", "start" } })
+    end
+    cluster:settle()
+    cluster[1]:run(function()
+      package.loaded.counter.work = 2500
+      assert(phub.cast("a", "slow", "work"))
+    end)
+    cluster[1]:run(move_later, cluster[2].name, 1, "slow")
+    cluster[1]:run(move_later, cluster[2].name, moves_after)
+    cluster[3]:run(keep_hub_busy)
+    cluster[3]:run(cast_and_stop, 50)
+    cluster:sleep(5000)
+    return cluster[1]:run(function() return assert(phub.call("a", "counter", "get")) end)
+  end
+
+  it("loses none of them while another child takes long to move", function()
+    for _, first in ipairs { 10, 920 } do
+      for moves_after = first, first + 180, 15 do
+        assert.same({ "work", "first", "second" }, play_beside_slow_move(moves_after), moves_after)
+      end
+    end
+  end)
 end)
 
 describe("a supervised hub that node.stop has stopped", function()

@@ -163,7 +163,7 @@ static void deliver(ph_route *r, int err, ph_pid pid) {
   x->m->tries = r->tries & 3;
   if (!err) err = ph_send(h->sys, pid, x->m, true);
   if (err) {
-    h->mail.unread += h->self.leaving;
+    h->mail.unread += h->self.leaving || h->life.stage == PH_ENDS;
     ph_logf(h->env, PH_LOG_DEBUG, "hub %s: a message to a child was dropped: %s", h->id,
             ph_err_text(err));
     ph_msg_free(h->sys, x->m);
@@ -402,10 +402,10 @@ void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *ov
   ph__fence(h, &x->fence, PH_SENDERS, last_free);
 }
 
-/* The hub that has sent it; NULL: this one, or it is not there any more. */
+/* The hub that has sent it; NULL: this one, or it has gone or is about to. */
 static ph_member *sender(ph_hub *h, const ph_msg *m) {
   ph_member *s = m->from ? ph__member(h, h->sys->nodes[ph_id_node(m->from)]) : NULL;
-  return s && ph__hears(s) ? s : NULL;
+  return s && ph__hears(s) && !(s->leaving && s->refuses_returns) ? s : NULL;
 }
 
 /* One that leaves may have gone when an instance fails, which this node has yet to hear. So what it

@@ -229,10 +229,11 @@ static void observer_sees(ph_hub *h, ph_member *m, uint64_t view) {
 }
 
 /* `r` is at the fields of company.h, which ph__r_company does not always read to their end. */
-static int read_will_return(ph_reader r, bool *will_return) {
+static int read_leave(ph_reader r, ph_member *m) {
   for (int i = 0; i < PH_COMPANY_FIELDS; i++)
     if (ph_r_skip(&r)) return PH_EMALFORMED;
-  return ph_r_bool(&r, will_return);
+  if (ph_r_bool(&r, &m->will_return)) return PH_EMALFORMED;
+  return ph_reader_left(&r) ? ph_r_bool(&r, &m->refuses_returns) : 0;
 }
 
 int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
@@ -241,7 +242,9 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
   if (ph_r_uint(r, &view) || ph_r_bool(r, &leaving) || ph_r_uint(r, &rule) ||
       ph_r_uint(r, &partitions) || ph_r_uint(r, &left) || ph_r_uint(r, &drains))
     return PH_EMALFORMED;
-  if (leaving && read_will_return(*r, &m->will_return)) return PH_EMALFORMED;
+  m->refuses_returns = false;
+  if (leaving && read_leave(*r, m)) return PH_EMALFORMED;
+  if (m->refuses_returns) ph__flush(h); /* returned messages go before the acknowledgement */
   int err = ph__r_company(h, m, r);
   if (err) return err;
   m->leases_over = left ? ph_due(h->env, left) : 0;
