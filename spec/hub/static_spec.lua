@@ -228,6 +228,29 @@ end)
 describe("a hub started before its node", function()
   after_each(os_process.finish)
 
+  it("reports the stop of a durable child that is under way as the node gets its name", function()
+    local p = os_process.lua([[
+      local suffix = ...
+      local phub = require "phub"
+      local worker = {}
+      package.loaded.worker = worker
+      function worker.start() return phub.gen_server.start_link(worker) end
+      function worker.init() return {} end
+      function worker.handle_call() return true end
+      phub.run(function()
+        local hub = assert(phub.start_link { hub_id = "h" })
+        assert(hub:call({ id = "a", start = { "worker", "start" }, durable = true }, "hello"))
+        local stop = assert(hub:stop_child("a", { awaitable = true }))
+        phub.process.sleep(0)
+        phub.process.yield()
+        assert(phub.node.start { name = "late" .. suffix .. "@127.0.0.1" })
+        print("status", stop:await().status)
+      end)
+    ]], { args = { tostring(require "luv".os_getpid()) }, name = "late node" })
+    assert.equal("ok", p:expect "^status%s+(%S+)$")
+    assert.same({ code = 0 }, p:wait())
+  end)
+
   it("takes the node's name, and every pid that was held stays good", function()
     local p = os_process.lua([[
       local suffix = ...

@@ -54,6 +54,8 @@ static void drop_stopped_mail(ph_pending *p) {
 static void forget_child(ph_hub *h, ph_pending *p) {
   ph__fence_end(&p->barrier);
   ph__origin_end(h, &p->previous);
+  ph_bytes_unref(h->env, p->why);
+  p->why = NULL;
   p->question = ph__question(h);
   p->inquiry = PH_UNASKED;
   p->since = ph_now(h->env);

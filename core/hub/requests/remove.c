@@ -19,11 +19,6 @@ typedef struct stop {
   bool passed_on;
 } stop;
 
-uint64_t ph__stop_cause(const ph_nodeent *requester, uint64_t counter) {
-  uint64_t node = ph_ring_hash(requester->name, requester->name_len) + requester->incarnation;
-  return ph_hash64(ph_hash64(node) ^ counter) | PH_CAUSE_STOP;
-}
-
 static bool is_of_row(const void *item, const void *row) {
   return ((const stop *)item)->row == row;
 }

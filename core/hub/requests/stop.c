@@ -23,8 +23,8 @@ static const ph_req_state states[] = {
     [PH_REQ_DONE] = {"done", 0},
 };
 
-static uint64_t cause_of(const ph_hub *h, const ph_req *q) {
-  return ph__stop_cause(h->self.node, ph__req_number(q).counter);
+static uint64_t cause_of(const ph_req *q) {
+  return ph_hash64(ph_hash64(q->op->requester) ^ ph__req_number(q).counter) | PH_CAUSE_STOP;
 }
 
 static bool is_bound(const ph_req *q) {
@@ -69,7 +69,7 @@ static void bind_to(ph_hub *h, ph_req *q, ph_stop_state state, ph_number target)
   ph__req_enter(q, state);
   q->target = target;
   if (!q->node && q->row->facts) q->node = q->row->facts->owner->node;
-  ph__remove_start(h, q->row, target, cause_of(h, q));
+  ph__remove_start(h, q->row, target, cause_of(q));
   ph__row_dirty(h, q->row);
 }
 
@@ -235,18 +235,12 @@ static void meet_younger(ph_hub *h, ph_req *q, uint64_t clock) {
   ask(h, q);
 }
 
-/* True if there is a start that this node has not asked for after the stop. */
-static bool has_other_start(const ph_req *stop) {
-  const ph_intent *in = stop->row->live;
-  return in && (in->num.node != PH_SELF || in->num.counter < ph__req_number(stop).counter);
-}
-
 /* The arbiter knows no such child. If it was asked more than once, it may have ended the child the
  * first time. Or a new arbiter has accepted the start anew, which is known here by now: it may have
- * heard the stop first. */
+ * heard the stop first. A later start of this node is still queued behind the stop. */
 static void not_found(ph_hub *h, ph_req *q) {
   if (!is_nothing_left(h, q)) return;
-  if ((q->is_repeated || q->seen) && has_other_start(q))
+  if ((q->is_repeated || q->seen) && q->row->live)
     meet_younger(h, q, q->row->live->clock);
   else if (q->is_repeated && has_ended_since(h, q) && !PH_BROKEN(AGAIN))
     drain(h, q);
@@ -286,7 +280,7 @@ static void look_at_target(ph_hub *h, ph_req *q) {
   const ph_ended *e = ph__ended_find(q->row, q->target);
   bool is_unknown = !e || e->cause == PH_CAUSE_UNKNOWN;
   if (is_unknown && ph__is_linearizable(h) && !q->op->undoes) return;
-  bool has_stopped = q->state == PH_STOP_SWEEPING || is_unknown || e->cause == cause_of(h, q);
+  bool has_stopped = q->state == PH_STOP_SWEEPING || is_unknown || e->cause == cause_of(q);
   ph__req_enter(q, has_stopped ? PH_STOP_CONFIRMING : PH_STOP_SEARCHING);
   ask(h, q);
 }
@@ -321,7 +315,7 @@ static void expire(ph_hub *h, ph_req *q) {
 /* Ending the start number only keeps the registry from lagging behind the directory. */
 static void filed(ph_hub *h, ph_req *q, int result, const ph_number *ended) {
   ph_row *r = q->row;
-  if (ended && ph__intent_find(r, *ended) && ph__end_start(h, r, *ended, cause_of(h, q)))
+  if (ended && ph__intent_find(r, *ended) && ph__end_start(h, r, *ended, cause_of(q)))
     ph__oom(h);
   if (result == PH_FILED_DELETED)
     drain(h, q);

@@ -253,7 +253,17 @@ static bool has_child_c0(hs *s, void *node) {
   return r && r->child;
 }
 
-/* The requester's node stays in the cluster, but has no hub that could confirm or withdraw. */
+static bool drop_changes(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+  (void)ctx, (void)n, (void)peer;
+  ph_reader r;
+  uint32_t fields;
+  uint64_t type;
+  ph_reader_init(&r, p, len);
+  return !ph_r_array(&r, &fields) && !ph_r_uint(&r, &type) && type == PH_H_CHANGES;
+}
+
+/* The requester's node stays in the cluster, but has no hub that could confirm or withdraw. The
+ * withdrawal that the hub has sent as it ended is lost. */
 static void a_failed_start_is_repeated_once_its_requester_has_ended(void **state) {
   (void)state;
   hs *s = world(7, 2);
@@ -264,6 +274,7 @@ static void a_failed_start_is_repeated_once_its_requester_has_ended(void **state
   hs_ms(s, 0);
   hs_cut_way(s, home, 1 - home, true);
   assert_true(hs_until(s, has_child_c0, &home, 1000));
+  s->hooks.frame = drop_changes;
   hs_hub_free(s, 1 - home);
   hs_op_end(&op);
   hs_cut_way(s, home, 1 - home, false);
