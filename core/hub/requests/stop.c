@@ -315,8 +315,7 @@ static void expire(ph_hub *h, ph_req *q) {
 /* Ending the start number only keeps the registry from lagging behind the directory. */
 static void filed(ph_hub *h, ph_req *q, int result, const ph_number *ended) {
   ph_row *r = q->row;
-  if (ended && ph__intent_find(r, *ended) && ph__end_start(h, r, *ended, cause_of(q)))
-    ph__oom(h);
+  if (ended && ph__intent_find(r, *ended) && ph__end_start(h, r, *ended, cause_of(q))) ph__oom(h);
   if (result == PH_FILED_DELETED)
     drain(h, q);
   else if (result != PH_FILED_MARKED)
