@@ -37,7 +37,7 @@ void ph_topic_set_byte_limit(ph_topics *ts, const ph_proc *p, const char *name, 
   if (o) o->byte_limit = bytes;
 }
 
-/* The one in the mailbox grows while it is unread: then that has a reference, too. */
+/* The last notice grows while it is unread: then the mailbox has a reference, too. */
 static void miss(ph__own *o, uint64_t n) {
   ph__topic *t = o->m.key.topic;
   ph_sys *s = t->ts->sys;
@@ -53,6 +53,13 @@ static void miss(ph__own *o, uint64_t n) {
   }
   ph__missed_add(o->missed, n + o->untold);
   o->untold = 0;
+}
+
+/* The next gap gets a notice of its own. A subscriber that resynchronises at a notice would not
+ * learn otherwise that the events behind it are incomplete. */
+static void end_gap(ph__own *o) {
+  ph_bytes_unref(o->proc->sys->env, o->missed);
+  o->missed = NULL;
 }
 
 /* For a message that is about to be delivered. Publishers give way from a mark on, until the
@@ -89,6 +96,7 @@ void ph__deliver_event(ph__own *o, ph_bytes *event, uint64_t missed, ph_ref ref)
   ph_msg *m = room && event ? ph_msg_shared(o->proc->sys, PH_C_INFO, event) : NULL;
   if (m) {
     m->ref = ref;
+    if (o->missed) end_gap(o);
     note_backlog(o, event->len);
     ph_deliver(o->proc, m);
   } else {

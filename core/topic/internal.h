@@ -69,13 +69,14 @@ typedef struct ph__own { /* a subscriber of this node */
   ph_proc *proc;             /* NULL: it has left, or is hidden */
   struct ph__moving *moving; /* takes its messages during a move; else NULL */
   ph_end_hook end;
-  ph_bytes *missed; /* the event that says how many it has missed; it grows while that is unread */
-  uint64_t untold;  /* missed as well, but there was no memory to say so */
-  uint64_t had;     /* number of the last event that it was given, or that came before it */
+  ph_bytes *missed;   /* the notice of the current gap; it grows while it is unread */
+  uint64_t untold;    /* missed as well, but there was no memory to say so */
+  uint64_t had;       /* number of the last event that it was given, or that came before it */
   uint64_t behind_at; /* ph_proc.busy when its unread messages last passed a mark */
   size_t limit;
   size_t byte_limit; /* of the mailbox of `proc` */
   bool presence, initial, left;
+  bool is_saved;      /* the last save has it, and none of that save's subscriptions has ended */
   bool is_superseded; /* only an entry of the log, with a former info of a subscriber */
 } ph__own;
 

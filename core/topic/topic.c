@@ -231,10 +231,15 @@ ph__own *ph__subscribe_hidden(ph__topic *t, ph_pid pid, size_t limit) {
   return o;
 }
 
+static void outdate_save(const ph_proc *p) {
+  for (ph__own *o = NULL; (o = ph__next_subscription(p, o));) o->is_saved = false;
+}
+
 bool ph_unsubscribe(ph_topics *ts, const ph_proc *p, const char *name, size_t n) {
   const ph__topic *t = ph__topic_find(ts, name, n);
   ph__own *o = t ? ph__member_find(ts, t, p->pid) : NULL;
   if (!o) return false;
+  if (o->is_saved) outdate_save(p);
   ph_unhook_end(o->proc, &o->end);
   ph__own_leave(o);
   return true;

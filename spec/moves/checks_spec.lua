@@ -88,6 +88,24 @@ local FAULTS = {
 describe("the checks of graceful moves", function()
   it("accept a move that the child does not notice", function() assert.equal("", broken_rules(function() end)) end)
 
+  for at, rules in pairs { [45] = "", [55] = "topic-missed" } do
+    it(("expect the notice of an interrupted callback before the next message: at %d ms"):format(at), function()
+      assert.equal(rules, broken_rules(function(h)
+        h.plan.children.c = { durable = true, first_ms = 1000 }
+        h.terminate = nil
+        h.restart = { kind = "restart", at = 15, ended = 41, result = true }
+        h.cut = { kind = "callback", at = 12, instance = "old", version = 1, writer = "old", message = {} }
+        h.notice = { kind = "callback", at = at, ended = at, instance = "new",
+          message = { op = "topic_missed", topic = "room" } }
+        local first, second = h.notice, h.topic
+        if at > h.topic.at then first, second = second, first end
+        first.version, first.writer = 1, "old"
+        second.version, second.writer = 2, "new"
+        h.timer.version, h.call.version = 3, 4
+      end))
+    end)
+  end
+
   for rule, change in pairs(FAULTS) do
     it("report " .. rule, function() assert.equal(rule, broken_rules(change)) end)
   end

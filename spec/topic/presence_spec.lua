@@ -51,3 +51,16 @@ describe("a watcher on another node", function()
     assert.equal(200, changes + missed)
   end)
 end)
+
+it("an info of true is no change from the default", function()
+  local cluster <close> = testing.cluster { nodes = 1 }
+  assert.same({ "topic_joined" }, cluster[1]:run(function()
+    phub.topic.subscribe("room", { presence = true })
+    phub.process.spawn(function()
+      phub.topic.subscribe "room"
+      phub.topic.subscribe("room", { info = true })
+      phub.process.receive()
+    end)
+    return { phub.process.receive()[1], (phub.process.receive(100)) }
+  end))
+end)

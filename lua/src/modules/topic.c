@@ -5,6 +5,7 @@
 
 #include "hubs/hubs.h"
 #include "modules/modules.h"
+#include "process/handover.h"
 #include "process/outbox.h"
 #include "topic/deliver.h"
 
@@ -29,6 +30,7 @@ static ph_proc *subscriber(lua_State *L, lph_ctx *ctx) {
 /* packs it into ctx->packed */
 static int read_info(lua_State *L, lph_ctx *ctx) {
   char path[LPH_PATH] = "info";
+  if (lua_isboolean(L, -1) && lua_toboolean(L, -1)) return 0; /* the default, which has no bytes */
   int rc = lph_pack(ctx, L, -1, &ctx->packed, path, sizeof path);
   if (rc == 0 && ph_buf_size(&ctx->packed) > PH_MAX_INFO) {
     rc = PH_ETOOLARGE;
@@ -101,6 +103,9 @@ static int topic_unsubscribe(lua_State *L) {
   size_t n;
   const char *name = check_name(L, &n);
   const ph_proc *p = subscriber(L, ctx);
+  const lph_proc *lp = ctx->cur->proc;
+  /* Nothing that `terminate` does is saved, so the next instance still has this subscription. */
+  if (p && lp->module && lp->phase == LPH_G_TERM) lph_keep_subscriptions(lp);
   lua_pushboolean(L, p && ph_unsubscribe(&ctx->node->topics, p, name, n));
   return 1;
 }

@@ -4,11 +4,10 @@ local topics = {}
 local RESPONSE_MS = 1000
 local RELAY_MS = 4000 -- a leaving node waits for 5 s in all, part of which may have passed
 
---- True for the exceptions in "Subscribers that move" of doc/api/topics.md.
+--- True for the exceptions in "Subscribers that move" of doc/api/topics.md that are about nodes.
 ---@param last table?  the last callback of the previous instance
 local function may_miss(history, last, notice)
   if not last then return false end
-  if not last.ended then return true end
   if notice.at - last.at <= RESPONSE_MS then return false end
   return history.find(history.leave, function(leave)
     local is_during_move = leave.ended > last.at and leave.at < notice.at
@@ -22,15 +21,20 @@ end
 local function check_arrivals(history)
   local received, has_missed = {}, {}
   local last_of_previous_instance
+  -- An interrupted callback excuses a notice only before the next message of its topic, in whichever instance.
+  local interruptions, interruptions_at_last_message = 0, {}
   for i, callback in ipairs(history.callback) do
     local message, before = callback.message, history.callback[i - 1]
     if before and before.instance ~= callback.instance then last_of_previous_instance = before end
+    if before and not before.ended then interruptions = interruptions + 1 end
     if message.op == "topic_missed" then
+      local follows_interruption = interruptions > (interruptions_at_last_message[message.topic] or 0)
       has_missed[message.topic] = true
-      if not may_miss(history, last_of_previous_instance, callback) then
+      if not follows_interruption and not may_miss(history, last_of_previous_instance, callback) then
         history.fail("topic-missed", callback, "%s is told of a gap in %s", callback.instance, message.topic)
       end
     elseif message.op == "topic" then
+      interruptions_at_last_message[message.topic] = interruptions
       local stream = message.topic .. " of " .. message.publisher
       local last = received[stream] or 0
       local has_gap = message.serial > last + 1 and not has_missed[message.topic]
