@@ -11,7 +11,7 @@ local function setup(config)
   end
   function job.handle_info() error "no licence on this node" end
   function job.handle_call(_, stays)
-    phub.process.stay(stays)
+    phub.process.stay(stays == true)
     return phub.node.self()
   end
   package.loaded.job = job
@@ -87,3 +87,49 @@ describe("a drain with a `quiet_time`", function()
     assert.is_true(cluster:now() - began < 20000)
   end)
 end)
+
+for _, timeout in ipairs { 60000, 0 } do
+  it(("a child that a drain with the timeout %d has kept may defer a later move"):format(timeout), function()
+    local cluster <close> = form()
+    cluster[1]:run(function()
+      package.loaded.rare_job = package.loaded.job
+      assert(phub.call("h", { id = "rare", start = { "rare_job", "start" } }, true))
+      assert(phub.drain("h", { timeout = timeout }).kept == 1)
+    end)
+    cluster[2]:run(function() package.loaded.rare_job = package.loaded.job end)
+    cluster:sleep(60000)
+    assert.equal(cluster[1].name, cluster[1]:run(function() return phub.call("h", "rare", false) end))
+    cluster:sleep(1000)
+    assert.equal(cluster[2].name, cluster[1]:run(function() return phub.call("h", "rare", false) end))
+  end)
+end
+
+for name, idle_ms in pairs { ["a running child"] = 0, ["a sleeper"] = 10000 } do
+  describe(name .. " whose module the other node lacks", function()
+    local function form_with_child()
+      local cluster = testing.cluster { nodes = 1, setup = function() setup {} end }
+      cluster[1]:run(function()
+        package.loaded.rare_job = package.loaded.job
+        assert(phub.call("h", { id = "rare", start = { "rare_job", "start" }, durable = true, sleep_after = 5000 }, 1))
+        assert(phub.migrate_child("h", "rare", phub.node.self()))
+      end)
+      cluster:add()
+      cluster:settle()
+      cluster:sleep(idle_ms)
+      return cluster
+    end
+
+    it("is kept by a drain", function()
+      local cluster <close> = form_with_child()
+      assert.same({ moved = 0, forced = 0, kept = 1 }, cluster[1]:run(function() return phub.drain "h" end))
+    end)
+
+    it("cannot be migrated there", function()
+      local cluster <close> = form_with_child()
+      assert.equal("module_not_found", cluster[1]:run(function(target)
+        local _, err = phub.migrate_child("h", "rare", target)
+        return err and err.code
+      end, cluster[2].name))
+    end)
+  end)
+end
