@@ -13,9 +13,14 @@ local function define_worker()
     if worker.failure then return nil, worker.failure end
     return phub.gen_server.start_link(worker)
   end
-  function worker.init() return {} end
+  function worker.init()
+    phub.process.trap_exit(true)
+    return {}
+  end
   function worker.handle_call(_, message) return assert(message ~= "crash") end
-  function worker.handle_cast() end
+  function worker.handle_cast(_, message)
+    if message == "hang" then phub.process.sleep(math.huge) end
+  end
 end
 
 local function spec(id, takes, name) return { id = id, start = { "worker", name or "start", { takes or 0 } } } end
@@ -166,6 +171,17 @@ describe("a call that follows a stop", function()
 end)
 
 describe("the last node", function()
+  for _, timeout in ipairs { 2000, 20000 } do
+    it("logs what a stuck child has not read, with dsup_shutdown_timeout = " .. timeout, function()
+      local cluster <close> = start_cluster(1, start_hub, timeout)
+      cluster[1]:run(function()
+        for _ = 1, 4 do assert(phub.cast("h", spec "a", "hang")) end
+        assert(phub.stop "h")
+      end)
+      assert.matches(" 3 messages to its children were not read in time", cluster:log(), 1, true)
+    end)
+  end
+
   it("logs the casts that wait for a child whose node is down", function()
     local cluster <close> = start_cluster(2, start_guided_hub)
     assert.same({}, cluster[1]:run(start_on, cluster[2].name, spec "a"))
