@@ -140,7 +140,12 @@ describe("phub inspect", function()
     cluster:sleep(5000)
     has(says(cluster[1], "inspect", "nap"), "is asleep", "saved state = { count = 7 }")
     has(says(cluster[2], "inspect", "nap", "--path", "count"), "state.count = 7")
-    has(says(cluster[1], "why", "nap"), "is asleep")
+    local home = says(cluster[1], "why", "nap"):match "is asleep on (%S+)"
+    for _, node in ipairs(cluster) do
+      local code, text = phub_command(cluster[1], { "inspect", "nap", "--node", node.name })
+      assert.equal(node.name == home and 0 or 1, code, text)
+      has(text, node.name == home and "saved state = { count = 7 }" or "no child")
+    end
   end)
 
   it("runs no metamethod, keeps text as text, and cuts what is large, deep or cyclic", function()
@@ -203,6 +208,69 @@ describe("phub inspect", function()
     assert.not_matches("queued", says(cluster[1], "why", task))
     has(says(cluster[1], "inspect", task), "no unread messages")
     assert.same({}, decoded(cluster[1], "ps", "--queued"))
+  end)
+
+  it("shows each unread cast to an actor once", function()
+    local cluster <close> = testing.cluster { nodes = 1, setup = function()
+      local Clerk = phub.actor("clerk", {})
+      function Clerk.work() phub.process.sleep(3600000) end
+      assert(phub.actor.start {})
+    end }
+    local function send(count)
+      cluster[1]:run(function()
+        for i = 1, count do assert(phub.actor("clerk")("c", { cast = true }):work(i)) end
+      end)
+      cluster:sleep(1000)
+    end
+    send(1)
+    send(3)
+    local text = says(cluster[1], "inspect", "clerk:c")
+    has(text, "unread messages %(3%)", '1%. cast from a process of %S+: { "work", 1, n = 2 }')
+    assert.not_matches("spec", text:match "unread.*")
+    has(says(cluster[1], "why", "clerk:c"), "3 messages")
+    send(1500)
+    has(says(cluster[1], "inspect", "clerk:c", "--path", "messages[1503]"), '{ "work", 1500, n = 2 }')
+  end)
+
+  it("names the callback and the sender of a cast between actors, and of a replay", function()
+    local cluster <close> = testing.cluster { nodes = 1, setup = function()
+      local Clerk = phub.actor("clerk", {})
+      function Clerk.work() phub.process.sleep(3600000) end
+      function Clerk.delegate() Clerk("helper", { cast = true }):work() end
+      function Clerk.plan() phub.actor.after(1, "work") end
+      assert(phub.actor.start {})
+    end }
+    cluster[1]:run(function()
+      assert(phub.actor("clerk")("boss"):delegate())
+      assert(phub.actor("clerk")("planner"):plan())
+    end)
+    for _ = 1, 2 do
+      cluster:sleep(5000)
+      has(says(cluster[1], "inspect", "clerk:helper"), "is in handle_cast, from child clerk:boss\n")
+      has(says(cluster[1], "inspect", "clerk:planner"), "is in handle_info, from timer\n", "no unread messages")
+      cluster[1]:run(function()
+        for _, id in ipairs { "clerk:helper", "clerk:planner" } do
+          phub.process.kill(phub.get_pid("actors", id), "kill")
+        end
+      end)
+    end
+  end)
+
+  it("does not count a timer that was cancelled after it was due", function()
+    local cluster <close> = rooms(1)
+    open(cluster[1], "hall")
+    cluster[1]:run(function()
+      require(ROOM).given = function()
+        phub.gen_server.timer("kept", 1)
+        phub.gen_server.timer("cancelled", 1)
+        phub.process.sleep(100)
+        phub.gen_server.cancel_timer "cancelled"
+        phub.process.sleep(3600000)
+      end
+    end)
+    cast(cluster[1], "hall", "run", "given")
+    cluster:sleep(1000)
+    has(says(cluster[1], "inspect", "hall"), 'unread messages %(1%):\n[^\n]*"kept"')
   end)
 
   it("explains wrong targets and paths", function()
@@ -344,6 +412,7 @@ describe("gen_server.get_state", function()
     assert.same({ "noproc", "noconnection", "not_alive" },
       { code "nobody", code { "x", "far@host" }, code { hub = "no", child = "x" } })
     assert.error_matches(function() phub.gen_server.get_state(5) end, "bad argument #1 to 'get_state'")
+    assert.error_matches(function() phub.gen_server.get_state { hub = "rooms" } end, "bad argument #1 to 'get_state'")
     assert.error_matches(function() phub.gen_server.get_state("x", -1) end, "bad argument #2 to 'get_state'")
   end)
 end)

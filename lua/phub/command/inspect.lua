@@ -154,7 +154,8 @@ local function run(given, node)
   local found, err = inspection.read(node, given[1], query)
   if not found then return command.failed(assert(err)) end
   local has_match = found.reports[1] or found.resting[1]
-  local is_shown = found.reports[1] or found.resting[1] and found.resting[1].waiting == "asleep"
+  local is_shown = found.reports[1] ~= nil
+  for _, child in ipairs(found.resting) do is_shown = is_shown or child.waiting == "asleep" end
   for _, gap in ipairs(found.gaps) do out.complain(gap) end
   if given.json then show_json(found) else show_text(found, query.root ~= nil) end
   if not has_match then

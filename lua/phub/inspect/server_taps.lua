@@ -111,7 +111,7 @@ end
 
 ---@param message phub.once.input
 local function begin_once(message, value)
-  return begin(value, message.callback, message.timer and "timer" or message.sender and "child " .. message.sender.id)
+  return begin(value, message.callback, mailboxes.sender_of_input(message))
 end
 
 local function run_tapped(callback, ...)

@@ -59,7 +59,7 @@ end
 ---@return any
 ---@return phub.error?
 function server_state.get(dest, timeout)
-  local is_child = type(dest) == "table" and dest.hub ~= nil
+  local is_child = type(dest) == "table" and dest.hub ~= nil and dest.child ~= nil
   local is_remote_name = type(dest) == "table" and type(dest[1]) == "string" and type(dest[2]) == "string"
   if not (is_child or is_remote_name or type(dest) == "string" or core.is_pid(dest)) then
     schema.argerror(1, "get_state", "pid, name, { name, node } or { hub, child }", dest)

@@ -240,6 +240,7 @@ static int push_messages(lua_State *L) {
   lua_newtable(L);
   for (ph_msg *m = p ? p->mailbox.head : NULL; m && count-- > 0; m = m->next) {
     push_message(L, lph_get(L), m, &budget);
+    set_flag(L, "is_stale", m->cls == PH_C_TIMER && lph_timer_is_stale(L, p->data, m));
     append(L);
   }
   return 1;

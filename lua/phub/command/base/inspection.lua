@@ -71,6 +71,16 @@ local function relayed(node, knower)
   end }
 end
 
+---@param answer phub.why.answer
+---@param name string  of a node
+---@return boolean
+local function is_on_node(answer, name)
+  for _, holder in ipairs(answer.nodes) do
+    if holder.node == name then return true end
+  end
+  return false
+end
+
 ---@param found phub.inspection
 ---@param answer phub.why.answer
 ---@return phub.error?
@@ -87,7 +97,7 @@ local function add_child(found, node, answer, query)
       has_process = true
     end
   end
-  if has_process then return nil end
+  if has_process or query.node and not is_on_node(answer, query.node) then return nil end
   local child = { hub = answer.hub, id = answer.id, waiting = answer.waiting, why = why.text(answer), cuts = {} }
   table.insert(found.resting, child)
   local wants_state = not query.root or query.root == "state"
@@ -105,7 +115,7 @@ function inspection.read(node, target, query)
   local found = { reports = findings.reports, resting = {}, gaps = inspection.gaps(findings.failed), is_unsure = false }
   for _, failure in pairs(findings.failed) do found.is_unsure = found.is_unsure or failure.code ~= "not_supported" end
   local may_be_child = findings.knowers[1] or not found.reports[1] and not target:find "^<.*>$"
-  if not may_be_child or query.node and not found.reports[1] then return found end
+  if not may_be_child then return found end
   local knower = findings.knowers[1] and relayed(node, findings.knowers[1]) or node
   for _, answer in ipairs(knower:ask { "why", target, query.hub } or {}) do
     err = add_child(found, knower, answer, query)

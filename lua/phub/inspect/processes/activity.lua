@@ -1,5 +1,6 @@
 -- What a process is doing, or waiting for.
 local core = require "phub.core"
+local mailboxes = require "phub.inspect.processes.mailboxes"
 local stacks = require "phub.inspect.processes.stacks"
 
 local activity = {}
@@ -45,6 +46,27 @@ function activity.callback(view)
   return view.phase or view.request and (CALLBACKS[view.request.kind] or "handle_info") or nil
 end
 
+-- The request in the view may only carry that message, or have begun its replay.
+---@param pid phub.pid
+---@param view phub.processes.view
+---@return phub.once.input?
+local function find_input(pid, view)
+  local once = package.loaded["phub.once"]
+  return once and view.request and not view.phase and once.input_of(pid) or nil
+end
+
+--- The sender of the message that the process's callback handles.
+---@param pid phub.pid
+---@param view phub.processes.view
+---@return string?
+function activity.sender(pid, view)
+  local input = find_input(pid, view)
+  local named = input and mailboxes.sender_of_input(input)
+  local is_replay = input and view.request.kind == "capture"
+  if named or is_replay then return named end
+  return view.request and mailboxes.sender(view.request)
+end
+
 ---@param task phub.processes.task
 ---@param frames phub.processes.frame[]
 ---@return phub.processes.activity
@@ -66,7 +88,8 @@ function activity.of(pid, view, frames)
     return { state = view.is_held and "held" or view.is_runnable and "runnable" or "idle", ms = view.idle_ms }
   end
   local result = activity.of_task(view.task, frames)
-  result.callback = activity.callback(view)
+  local input = find_input(pid, view)
+  result.callback = input and input.callback or activity.callback(view)
   result.call = result.state == "waiting" and core.pending_call(pid) or nil
   if result.call then
     result.state = "calling"

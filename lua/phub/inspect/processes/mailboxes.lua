@@ -3,12 +3,12 @@ local core = require "phub.core"
 
 local mailboxes = {}
 
--- phub's own messages are few, so they are looked for only at the front of a mailbox.
+-- phub's own messages are looked for only at the front of a mailbox. A cast to an actor may bring one along.
 local MAX_SCANNED = 1000
 local UNPACKED_BYTES = 1 << 20
 
 local OWN_KINDS = { capture = true, alter = true, mark = true }
-local OWN_OPERATIONS = { release = true, tick = true, needs = true, continue = true, reply = true }
+local OWN_OPERATIONS = { release = true, tick = true, needs = true, continue = true, reply = true, succeed = true }
 local SENT_BY_PROCESS = { call = true, down = true, exit = true, stop = true }
 
 ---@class phub.processes.message
@@ -16,6 +16,7 @@ local SENT_BY_PROCESS = { call = true, down = true, exit = true, stop = true }
 ---@field from? phub.pid
 ---@field value? any
 ---@field bytes? integer  instead of `value`, if that is packed and large
+---@field is_stale? true  its timer was cancelled or set again, so no callback will get it
 
 ---@param value any
 ---@return boolean
@@ -27,6 +28,7 @@ end
 ---@param message phub.processes.message
 ---@return boolean
 function mailboxes.is_own(message)
+  if message.is_stale then return true end
   if is_envelope(message.value) then return OWN_OPERATIONS[message.value.op] == true end
   if message.kind == "timer" and message.value then return message.value[2] == core.once_timer end
   return OWN_KINDS[message.kind] == true
@@ -41,7 +43,7 @@ end
 function mailboxes.read(pid, count, bytes)
   local messages, length = {}, core.mailbox_length(pid) or 0
   if length == 0 then return messages, 0 end
-  for _, message in ipairs(core.process_messages(pid, MAX_SCANNED + (count or 0), bytes or UNPACKED_BYTES)) do
+  for _, message in ipairs(core.process_messages(pid, MAX_SCANNED + 2 * (count or 0), bytes or UNPACKED_BYTES)) do
     if mailboxes.is_own(message) then length = length - 1 else table.insert(messages, message) end
   end
   return messages, math.max(length, #messages)
@@ -79,6 +81,14 @@ function mailboxes.sender(message)
   if OWN_KINDS[message.kind] then return "hub" end
   if message.from and SENT_BY_PROCESS[message.kind] then return mailboxes.process_text(message.from) end
   return "a process of " .. (message.from and (message.from --[[@as any]]).node or core.node_self())
+end
+
+--- The sender of a message that phub.once handles, if the message names one.
+---@param input phub.once.input
+---@return string?
+function mailboxes.sender_of_input(input)
+  if input.timer then return "timer" end
+  return input.sender and "child " .. input.sender.id
 end
 
 return mailboxes

@@ -128,7 +128,7 @@ local function read_head(pid, names)
   local result = {
     pid = core.text(pid), node = core.node_self(), kind = view.kind, names = view.names, hub = view.hub, id = view.id,
     module = names[view.module], info = core.info(pid), activity = activity.of(pid, view, frames),
-    sender = view.request and mailboxes.sender(view.request), stack = stacks.trim(frames), is_deeper = is_deeper,
+    sender = activity.sender(pid, view), stack = stacks.trim(frames), is_deeper = is_deeper,
     coroutines = coroutines, cuts = {},
   }
   return result, view, ties
