@@ -359,3 +359,22 @@ describe("a mistake", function()
     assert.equal(1, Puppet "p":get().get)
   end)
 end)
+
+describe("habits from plain servers", function()
+  on_node("gen_server.refusing refuses the call of a method", function()
+    local _, err = act(function() return phub.gen_server.refusing("closed", { opens = 9 }) end)
+    assert.same({ "refused", "closed", { opens = 9 } }, { err.code, err.reason, err.details })
+  end)
+
+  on_node("a wrong argument of a spawn, timer or start is blamed on the method's line", function()
+    local process = phub.process
+    for name, mistake in pairs {
+      send_after = function() process.send_after(process.self(), 100, "late") end,
+      spawn = function() process.spawn(5) end,
+      start_child = function() phub.start_child("actors", 5) end,
+    } do
+      local message = act(function() return select(2, pcall(mistake)) end)
+      assert.matches("actor_spec.lua:%d+: bad argument #%d to '" .. name .. "'", message)
+    end
+  end)
+end)
