@@ -16,6 +16,9 @@ export function whereabouts({ holder, waiting, text }) {
     muted(`on ${holder.node}`, holder.mailbox && !holder.once?.run?.task && `, with ${counted(holder.mailbox, 'queued message')}`));
 }
 
+const YEAR_10000_MS = 253402300800000;
+const until = ms => (ms >= YEAR_10000_MS ? 'further notice' : due(ms));
+
 function activity({ step, limit, retries_in: retry, waits_for: call, obstacle, run }) {
   if (obstacle) return `Repeats its SQL transaction: ${obstacle}`;
   if (limit) return `Has waited ${duration(limit.ms)} for the limit ${limit.name}`;
@@ -23,8 +26,8 @@ function activity({ step, limit, retries_in: retry, waits_for: call, obstacle, r
   if (call) return ['Waits for the reply of ', childLink(call.child, call.hub)];
   if (step) return `Has been in this step for ${duration(step.ms)}`;
   if (run?.wait?.problem) return `Cannot read its owner: ${run.wait.problem}`;
-  if (run?.wait) return ['Waits for ', code(run.wait.text), ' until ', due(run.due)];
-  return run?.due ? ['Sleeps until ', due(run.due)] : 'Running';
+  if (run?.wait) return ['Waits for ', code(run.wait.text), ' until ', until(run.due)];
+  return run?.due ? ['Sleeps until ', until(run.due)] : 'Running';
 }
 
 // The text, in which the child's id is a link.
