@@ -6,6 +6,7 @@ local function setup(config)
   local job = {}
   function job.start() return phub.gen_server.start_link(job) end
   function job.init()
+    if job.start_ms then phub.process.sleep(job.start_ms) end
     if job.crashes_after then phub.gen_server.timer("crash", job.crashes_after) end
     return {}
   end
@@ -15,7 +16,8 @@ local function setup(config)
     return phub.node.self()
   end
   package.loaded.job = job
-  assert(phub.start_link { hub_id = "h", dsup_limit_action = config.limit_action })
+  local strategy = phub.strategy.migration.cold_swap { handover = config.handover }
+  assert(phub.start_link { hub_id = "h", dsup_limit_action = config.limit_action, migration_strategy = strategy })
 end
 
 local function form(config)
@@ -58,6 +60,29 @@ describe("a drain that fails on its way", function()
     assert.equal(1, cluster[1]:run(function() return phub.drain("h", { timeout = 100 }).kept end))
     assert.is_false(fail_drain(cluster))
   end)
+end)
+
+describe("a drain that ends while the other node is slow to start children", function()
+  for _, handover in ipairs { false, true } do
+    it(("counts only running children as kept, %s handover"):format(handover and "with" or "without"), function()
+      local cluster <close> = form { handover = handover }
+      cluster[1]:run(function()
+        for i = 1, 600 do assert(phub.call("h", { id = "c" .. i, start = { "job", "start" } }, false)) end
+      end)
+      cluster[2]:run(function() package.loaded.job.start_ms = 12000 end)
+      local counts, seen = cluster[1]:run(function()
+        local before, seen = phub.process_list("h", "local"), { kept = 0, down = 0 }
+        local counts = assert(phub.drain("h", { timeout = 10 }))
+        for id in pairs(before) do
+          local where = phub.get_pid("h", id) and "kept" or "down"
+          seen[where] = seen[where] + 1
+        end
+        return counts, seen
+      end)
+      assert.is_true(seen.down > 0)
+      assert.same({ moved = 0, forced = 0, kept = seen.kept, down = seen.down }, counts)
+    end)
+  end
 end)
 
 describe("a drain with a `quiet_time`", function()
