@@ -23,15 +23,19 @@ enum { DOUBT_MS = 1000, DOUBTS = 4, DOUBT_MAX_MS = DOUBT_MS << DOUBTS, SLICE = 2
 
 typedef struct answer {
   uint64_t id;    /* hash of the child's id */
-  uint64_t start; /* ... and the number of its start: its spec may be another one */
+  uint64_t start; /* ... and which start and spec of it: see start_of */
   uint64_t until; /* PH_NEVER, or when to ask again, ns */
   ph_bytes *why;  /* it has no place: a packed text, or NULL */
   size_t n;
   uint16_t at[]; /* places in ring->nodes */
 } answer;
 
+/* Each node counts its own starts, and a new spec raises the clock of a start. */
 static uint64_t start_of(const ph_row *r) {
-  return r->live ? r->live->num.counter : 0;
+  const ph_intent *in = r->live;
+  if (!in) return 0;
+  const uint64_t parts[] = {in->num.node, in->num.counter, in->clock};
+  return ph_hash(parts, sizeof parts, 0);
 }
 
 static bool is_of(const void *item, const void *row) {
