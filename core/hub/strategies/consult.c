@@ -25,7 +25,9 @@ int ph_hub_consult(ph_hub *h, ph_kind kind, const void *how, size_t n) {
   ph_acting next;
   int err = ph__strategy_read(h->env, kind, how, n, &next);
   if (err) return err;
-  bool needed = ph_strategy_gathers(next.is, kind) && h->rules.apply.of[kind].is != next.is;
+  /* The host's strategy may replace the one that applies now, as a former strategy does. */
+  bool always_applies = h->rules.apply.of[kind].is == next.is && !h->cfg.own[kind];
+  bool needed = ph_strategy_gathers(next.is, kind) && !always_applies;
   if (needed) err = next.is->begin(next.self, h);
   if (err || !needed) {
     ph__strategy_free(h->env, &next);

@@ -46,8 +46,9 @@ static int tell(const dynamic_quorum *s, ph_hub *h, ph_member *to) {
   ph_buf b;
   uint32_t count = 0;
   uint64_t now = ph_now(h->env);
+  bool is_idle = ph__partition_before(h, "dynamic_quorum") != s; /* consulted, while it applies */
   PH_EACH(ph_seen, x, &s->seen.all, list) count += x->gone;
-  if (count == 0) return 0;
+  if (count == 0 || is_idle) return 0;
   ph__strategy_says(h, "dynamic_quorum", &b, 1);
   ph_w_array(&b, 2 * count);
   PH_EACH(const ph_seen, x, &s->seen.all, list) {
