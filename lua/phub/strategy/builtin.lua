@@ -82,12 +82,13 @@ for _, strategy in ipairs(core.strategies()) do
 end
 
 -- The strategy as which a method of this definition was called. A table of the user's own may have inherited the method:
--- then those of its options count that the strategy knows.
+-- then those of its options count that the strategy knows, and its field `handover`.
 local function called_as(definition, make, self)
   if definitions[self] == definition then return self end
   if type(self) ~= "table" or type(self.options) ~= "table" then return end
   local options = {}
   for name in pairs(definition.rules) do options[name] = self.options[name] end
+  if definition.rules.handover and self.handover == true then options.handover = true end
   return make(options)
 end
 

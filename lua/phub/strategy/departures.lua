@@ -307,7 +307,8 @@ function departures.new(strategy, synchronization)
     local ids = batches[node]
     batches[node] = nil
     for _, id in ipairs(ids) do target[id] = target[id] ~= node and target[id] end
-    local migration = { hub = hub.hub_id, handover = strategy.handover == true, given = {}, begins = {}, parted = {} }
+    local handover = own.has_handover(strategy)
+    local migration = { hub = hub.hub_id, handover = handover, given = {}, begins = {}, parted = {} }
     for _, id in ipairs(ids) do migration.given[id] = true end
     under_way[core.self()] = migration
     core.watch_starts(watch)

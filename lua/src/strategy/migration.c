@@ -3,9 +3,12 @@
 #include "hub/once.h"
 #include "strategy/own.h"
 
+enum { MAX_DEFER_MS = 600000 };
+
 typedef struct state {
   ph_raw raw;
   bool handover; /* after a cut, states of instances that give way are kept */
+  uint64_t max_defer_time;
 } state;
 
 typedef struct departure {
@@ -36,16 +39,22 @@ static bool keeps_state(const void *self) {
   return ((const state *)self)->handover;
 }
 
-static int read_handover(lua_State *L) {
+static uint64_t patience(const void *self) {
+  return ((const state *)self)->max_defer_time;
+}
+
+static int read_fields(lua_State *L) {
   state *s = lua_touserdata(L, 1);
   (void)lph_own_field(L, lph_own_of(s), "handover");
   s->handover = lua_toboolean(L, -1);
+  bool is_given = lph_own_field(L, lph_own_of(s), "max_defer_time") != LUA_TNIL;
+  if (!is_given || lph_to_ms(L, -1, &s->max_defer_time)) s->max_defer_time = MAX_DEFER_MS;
   return 0;
 }
 
 static int begin(void *self, ph_hub *h) {
   int err = lph_own_begin(self, h);
-  return err ? err : lph_protected(lph_own_of(self)->hub->ctx, read_handover, self);
+  return err ? err : lph_protected(lph_own_of(self)->hub->ctx, read_fields, self);
 }
 
 void lph_own_migration(lua_State *L, lph_own *o) {
@@ -55,6 +64,7 @@ void lph_own_migration(lua_State *L, lph_own *o) {
   o->is.begin = begin;
   o->table.migration.depart = depart;
   o->table.migration.keeps_state = keeps_state;
+  o->table.migration.patience = patience;
 }
 
 /* move_child(hub, id, strategy) -> true, or false: it has to be tried again. strategy: a packed one
