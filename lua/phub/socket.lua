@@ -207,6 +207,14 @@ local function try_addresses(self, dial, host, port, addresses, first, is_repeat
   return nil, err
 end
 
+-- The index of the address whose attempt is under way. That attempt may have succeeded, and must not be ended.
+local function find_pending(dial, addresses, port)
+  if not dial.pending or tostring(dial.pending.port) ~= tostring(port) then return nil end
+  for index, address in ipairs(addresses) do
+    if address == dial.address then return index end
+  end
+end
+
 function methods:connect(host, port)
   if host == nil or port == nil then return connect_path(self, host, port) end
   local is_connected = not self.dial and self.stream and call(self, "getpeername")
@@ -219,7 +227,8 @@ function methods:connect(host, port)
   local addresses, err = addresses_for(self, dial, host)
   if not addresses then return nil, err end
   self.dial = dial
-  return try_addresses(self, dial, host, port, addresses, 1, false)
+  local index = find_pending(dial, addresses, port)
+  return try_addresses(self, dial, host, port, addresses, index or 1, index ~= nil)
 end
 
 function methods:setpeername(host, ...)

@@ -75,6 +75,19 @@ describe("connect", function()
     end))
   end
 
+  it("without waiting keeps its connection if the repetition spells the destination differently", inside(function()
+    resolve_to "127.0.0.1"
+    for _, destination in ipairs { { "127.0.0.1", port }, { "host.test", tostring(port) } } do
+      local client = keep(socket.tcp())
+      client:settimeout(0)
+      client:connect("host.test", port)
+      assert.same({ client }, { select(2, socket.select(nil, { client }, 10))[1] })
+      local _, own_port = client:getsockname()
+      assert(client:connect(table.unpack(destination)))
+      assert.equal(own_port, (select(2, client:getsockname())))
+    end
+  end))
+
   it("keeps the socket's options and local address", inside(function()
     resolve_to("::1", "127.0.0.2", "127.0.0.1")
     local client = keep(socket.tcp())
