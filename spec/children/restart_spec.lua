@@ -8,6 +8,7 @@ local function setup(replicas)
   local wallet = {}
   function wallet.start(currency)
     if currency == "none" then return nil, "no such currency" end
+    if currency == "slow" then phub.process.sleep(300) end
     return phub.gen_server.start_link(wallet, currency)
   end
   function wallet.init(currency) return { sum = 0, currency = currency } end
@@ -186,6 +187,31 @@ describe("restart_child", function()
       return changed
     end))
   end)
+
+  for _, replicas in ipairs { 2, 3 } do
+    it(("keeps the other %d of its replicas while one fails to start, and says why"):format(replicas - 1), function()
+      local cluster <close> = new_cluster(replicas, FIRST_SEED)
+      cluster[1]:run(open)
+      cluster:settle()
+      for _, node in ipairs(cluster) do
+        local _, err = node:run(restart, "none", 5000)
+        assert.same({ "timeout", "no such currency" }, { err.code, err.reason })
+        assert.equal(replicas - 1, #node:run(function() return phub.get_pids("h", "w") end))
+      end
+      local fewest, currencies = cluster[1]:run(function()
+        local fewest, currencies = math.huge, {}
+        local correction = phub.future.async(phub.restart_child, "h", package.loaded.wallet.spec "slow")
+        while not correction:is_done() do
+          fewest = math.min(fewest, #phub.get_pids("h", "w"))
+          phub.process.sleep(10)
+        end
+        assert(correction:await())
+        for i, pid in ipairs(phub.get_pids("h", "w")) do currencies[i] = phub.gen_server.call(pid, 0).currency end
+        return fewest, table.concat(currencies)
+      end)
+      assert.same({ replicas - 1, ("slow"):rep(replicas) }, { fewest, currencies })
+    end)
+  end
 
   for kind, replicas in pairs { durable = false, plain = 1, replicated = 3 } do
     it("gives its spec to a " .. kind .. " child behind a partition, after the heal", function()

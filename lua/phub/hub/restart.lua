@@ -1,5 +1,6 @@
 -- Restarts on demand, for phub/hub/functions.lua. Each node that has an instance of the child is asked in turn to
 -- restart it (core/hub/requests/restart.c), so replicas are never all down at once.
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local departures = require "phub.strategy.departures"
 local existence = require "phub.hub.existence"
@@ -26,6 +27,44 @@ local function holders(hub_id, id)
   end
 end
 
+---@param running table<string, phub.pid>
+---@return integer
+local function count(running)
+  local total = 0
+  for _ in pairs(running) do total = total + 1 end
+  return total
+end
+
+---@param nodes string[]
+---@param running table<string, phub.pid>
+---@return string[]  those of `nodes` whose instance does not run
+local function down_nodes(nodes, running)
+  local down = {}
+  for _, node in ipairs(nodes) do
+    if not running[node] then down[#down + 1] = node end
+  end
+  return down
+end
+
+ask.handle("failure_here", function(_, hub_id, id)
+  for i = 1, math.maxinteger do
+    local node, state, reason = core.child_holder(hub_id, id, i)
+    if not node then return nil end
+    if node == core.node_self() and state ~= "running" then return reason end
+  end
+end)
+
+--- The error of a restart whose time is over, although an instance runs. A node of 0.8.0 gives no reason.
+---@param hub_id string
+---@param id string
+---@return phub.error
+local function replica_timeout(hub_id, id)
+  local err = core.error("timeout", "the child has not restarted in time")
+  local reasons = ask.some(down_nodes(holders(hub_id, id)), { "failure_here", hub_id, id }, REASON_MS)
+  err.reason = select(2, next(reasons))
+  return err
+end
+
 --- Waits before the next look. Returns an error if the child is gone or ruined, or the time is over.
 ---@param hub_id string
 ---@param id string
@@ -35,8 +74,7 @@ local function pause(hub_id, id, deadline)
   local err = existence.await(hub_id, id, deadline)
   if err then return err end
   if core.now() >= deadline then
-    return select(2, core.child_await(hub_id, id, REASON_MS)) or
-      core.error("timeout", "the child has not restarted in time")
+    return select(2, core.child_await(hub_id, id, REASON_MS)) or replica_timeout(hub_id, id)
   end
   -- A child that failed to start on one node would fall asleep again on the next one.
   local _, state = core.child_holder(hub_id, id, 1)
@@ -53,7 +91,6 @@ end
 ---@param deadline number
 ---@return boolean?, phub.error?
 local function ask_to_restart(node, hub_id, id, spec, deadline)
-  local ask = require "phub.peer.ask"
   local question = { "restart_here", hub_id, id } ---@type table?
   local refusal
   if spec then question, refusal = spec:question_for(node) end
@@ -64,17 +101,15 @@ local function ask_to_restart(node, hub_id, id, spec, deadline)
   return answers[node], err
 end
 
---- True if `node` runs a new instance, or its old one has ended and as many instances run as before.
+--- True if `node` runs a new instance, or runs none and enough instances run elsewhere.
 ---@param running table<string, phub.pid>
 ---@param node string
 ---@param before table<string, phub.pid>
+---@param enough integer
 ---@return boolean
-local function is_replaced(running, node, before)
+local function is_replaced(running, node, before, enough)
   if running[node] then return running[node] ~= before[node] end
-  local missing = 0
-  for _ in pairs(before) do missing = missing + 1 end
-  for _ in pairs(running) do missing = missing - 1 end
-  return missing <= 0 and next(running) ~= nil
+  return count(running) >= math.max(enough, 1)
 end
 
 --- True if `node` no longer runs the hub, and the remaining instances all run.
@@ -137,7 +172,11 @@ local function restart_all(hub_id, id, spec, deadline)
   local done = {} ---@type table<string, true>
   while true do
     local nodes, before = holders(hub_id, id)
-    local node = next_turn(candidates, nodes, done)
+    -- Missing replicas go first and have to run, or their failure would take the others down too.
+    local lacks_replicas = count(before) < core.hub_instances(hub_id)
+    local down = lacks_replicas and left > 0 and next_turn(down_nodes(nodes, before), nodes, done)
+    local enough = count(before) + (down and 1 or 0)
+    local node = down or next_turn(candidates, nodes, done)
     if not node and left > 0 then -- an instance has moved, or no node can start it, which a new spec may change
       candidates = nodes
       node = not nodes[1] and core.node_self() or next_turn(nodes, nodes, done)
@@ -148,7 +187,8 @@ local function restart_all(hub_id, id, spec, deadline)
     repeat
       err = err or pause(hub_id, id, deadline)
       if err then return nil, err end
-    until not begun or is_replaced(select(2, holders(hub_id, id)), node, before) or runs_without(hub_id, id, node)
+      local _, running = holders(hub_id, id)
+    until not begun or is_replaced(running, node, before, enough) or runs_without(hub_id, id, node)
     if begun then done[node], left = true, left - 1 end
   end
   problem = spec and #first_holders > 1 and missed_replica(first_holders, done, leavers) or nil
