@@ -313,6 +313,19 @@ describe("hooks", function()
       assert.same({ { n = 1, "data" }, { n = 0 }, { n = 4, 1, "data", "x", "data" } }, heard)
     end))
 
+    it("keep their function when the table that named it is used again", test(function()
+      package.loaded["spec.hooked"] = {}
+      finally(function() package.loaded["spec.hooked"] = nil end)
+      local handler = { m = "spec.hooked" }
+      for _, name in ipairs { "a", "b" } do
+        package.loaded["spec.hooked"][name] = function() heard[#heard + 1] = name end
+        handler.id, handler.f = name, name
+        assert.is_true(manager.register_handler(hub, "k", handler))
+      end
+      manager.dispatch_hook(hub, "k", "data")
+      assert.same({ "a", "b" }, heard)
+    end))
+
     it("end with the handler's cancelling", test(function()
       manager.register_handlers(hub, "k", { note("k", "a"), note("k", "b"), note("k", "c") })
       assert.is_true(manager.cancel_handler(hub, "k", "a"))

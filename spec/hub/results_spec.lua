@@ -49,6 +49,8 @@ describe("a result", function()
       start.errors = failed().errors
       for i = 1, 100 do start.started[i] = { id = "c" .. i, instances = {} } end
       assert.equal("phub.start_result: started c1, c2, c3 and 97 more; 1 failed; a: module_not_found", tostring(start))
+      start.rollback = true
+      assert.matches("97 more; rolled back; 1 failed;", tostring(start))
       start.started = nil
       assert.equal("phub.start_result", tostring(start))
       hub:stop()

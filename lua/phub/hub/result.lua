@@ -116,8 +116,10 @@ function result.text(r, name, field)
   local list, failed, ids = r[field], r.errors, {}
   if type(list) ~= "table" or type(failed) ~= "table" then return name end
   for i = 1, math.min(#list, 3) do ids[i] = core.text(type(list[i]) == "table" and list[i].id) end
-  return ("%s: %s %s%s%s%s"):format(name, field, #list > 0 and table.concat(ids, ", ") or "nothing",
-    #list > 3 and (" and %d more"):format(#list - 3) or "", #failed > 0 and ("; %d failed"):format(#failed) or "",
+  local more = #list > 3 and (" and %d more"):format(#list - 3) or ""
+  local undone = r.rollback and #list > 0 and "; rolled back" or ""
+  return ("%s: %s %s%s%s%s%s"):format(name, field, #list > 0 and table.concat(ids, ", ") or "nothing",
+    more, undone, #failed > 0 and ("; %d failed"):format(#failed) or "",
     (first_failure(failed)))
 end
 
