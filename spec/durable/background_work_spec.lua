@@ -7,11 +7,16 @@ local function setup()
   local rates = {}
   function rates.start() return gen_server.start_link(rates) end
   function rates.init()
+    process.trap_exit(rates.terminate ~= nil)
     if rates.in_init then coroutine.wrap(rates.in_init)() end
     return { rate = 0 }
   end
   function rates.handle_call(state, request, from)
     if request == "get" then return state.rate end
+    if request == "wait" then
+      rates.waiter = from
+      return gen_server.noreply
+    end
     coroutine.wrap(function()
       process.sleep(10)
       state.rate = request.rate
@@ -49,6 +54,32 @@ describe("a background coroutine of a durable server", function()
     assert.equal("exit", cluster[1]:run(call, { rate = 7, replies_later = true, fails = true }))
     assert.equal(0, cluster[1]:run(call, "get"))
   end)
+
+  for _, ending in ipairs { "restart", "move", "stop" } do
+    it("acknowledges nothing while `terminate` waits in a " .. ending, function()
+      local cluster <close> = testing.cluster { nodes = 2, setup = setup }
+      local replies = cluster[1]:run(function(other)
+        local rates = package.loaded.rates
+        function rates.terminate()
+          phub.process.sleep(50)
+          if rates.waiter then phub.gen_server.reply(rates.waiter, "closed") end
+        end
+        assert(call "get")
+        assert(phub.migrate_child("h", "rates", phub.node.self()))
+        local replies = {}
+        phub.process.spawn(function() replies.terminate = call "wait" end)
+        phub.process.spawn(function() replies.coroutine = call { rate = 7, replies_later = true } end)
+        phub.process.sleep(1)
+        if ending == "restart" then assert(phub.restart_child("h", "rates")) end
+        if ending == "move" then assert(phub.migrate_child("h", "rates", other)) end
+        if ending == "stop" then assert(phub.gen_server.stop(phub.get_pid("h", "rates"))) end
+        phub.process.sleep(100)
+        return replies
+      end, cluster[2].name)
+      assert.same({ terminate = "closed", coroutine = "exit" }, replies)
+      assert.equal(0, cluster[1]:run(call, "get"))
+    end)
+  end
 
   it("keeps its change through a sleep", function()
     local cluster <close> = testing.cluster { nodes = 2, setup = setup }

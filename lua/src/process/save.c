@@ -149,17 +149,29 @@ static inline lph_proc *holder_of(const lph_task *t, ph_ref from) {
   return lp && lp->module ? lp : NULL;
 }
 
-/* The answer waits for the next save if the server's own code may have changed the state. */
-static inline void hold_answer(const lph_task *t, lph_proc *holder, ph_ref from, ph_msg *m) {
-  ph_hub_reply(holder->p, from, m);
-  if (holder->task) return; /* the end of its callback saves */
-  bool may_have_changed = t->proc == holder || holder->unsaved;
-  if (may_have_changed && saves_background_work(holder)) {
-    holder->unsaved = true;
-    lph_request_save(holder->p);
-  } else {
-    ph_hub_replied(holder->p);
+/* A background coroutine may have changed the state, so its answer waits for the next save. No save
+ * follows `terminate`: the call then fails, like any whose state was not committed. */
+static void hold_background_answer(lph_proc *holder, ph_ref from, ph_msg *m) {
+  if (holder->phase == LPH_G_TERM) {
+    ph_sys *s = holder->p->sys;
+    ph_refuse(s, from, PH_EEXIT, ph_reason_get(s, PH_REASON_SHUTDOWN));
+    ph_msg_free(s, m);
+    return;
   }
+  ph_hub_reply(holder->p, from, m);
+  holder->unsaved = true;
+  lph_request_save(holder->p);
+}
+
+static inline void hold_answer(const lph_task *t, lph_proc *holder, ph_ref from, ph_msg *m) {
+  bool is_background = t->proc == holder && t != holder->task;
+  bool follows_background = holder->unsaved && !holder->task; /* an answer of another process */
+  if ((is_background || follows_background) && saves_background_work(holder)) {
+    hold_background_answer(holder, from, m);
+    return;
+  }
+  ph_hub_reply(holder->p, from, m);
+  if (!holder->task) ph_hub_replied(holder->p); /* otherwise the end of its callback saves */
 }
 
 int lph_save_reply(const lph_task *t, ph_ref from, ph_msg *m) {
