@@ -112,6 +112,34 @@ describe("the log", function()
     assert.matches("phub error: [^\n]*last", errors)
   end)
 
+  it("goes on after an exit signal has ended the function", function()
+    local result, out, errors = script([[
+      local core = require "phub.core"
+      phub.run(function()
+        local main = process.self()
+        phub.log_to(function(line)
+          process.send(main, line.message)
+          if line.message ~= "bad" then return end
+          process.spawn_link(process.exit, "no connection")
+          process.receive()
+        end)
+        process.undisturbed(function()
+          core.log("error", "bad")
+          core.log("error", "queued")
+        end)
+        print(process.receive())
+        local last = core.log_last()
+        for _ = 1, 1000 do
+          if core.log_last() == last then process.sleep(1) end
+        end
+        core.log("error", "good")
+        print(process.receive())
+      end)]])
+    assert.same({ code = 0 }, result, errors)
+    assert.equal("bad\ngood\n", out)
+    assert.matches("bad\n[^\n]*queued\n[^\n]*phub.log_to: no connection\n$", errors)
+  end)
+
   it("tells the function how many lines it had no room for", function()
     local _, out, errors = script([[
       local core = require "phub.core"
