@@ -374,6 +374,16 @@ describe("a sleeper in a database", function()
     end
   end)
 
+  it("is not said to have missed a cast with a refused spec", function()
+    local cluster <close> = asleep(2)
+    local function cast() phub.cast("h", spec("s", { restart = "sometimes" }), 10) end
+    cluster[2]:run(cast)
+    assert.not_matches("cast has failed", cluster:log())
+    assert.equal("ok", cluster[1]:run(stop, "s"))
+    cluster[2]:run(cast)
+    assert.matches("database_spec.lua:%d+: cast has failed: invalid_child_spec", cluster:log())
+  end)
+
   it("of a guided hub answers a call with a spec", function()
     local cluster <close> = testing.cluster { nodes = 2 }
     for _, node in ipairs(cluster) do

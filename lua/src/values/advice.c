@@ -78,6 +78,18 @@ void lph_note_failure(lua_State *L, int err) {
   lua_pop(L, 2);
 }
 
+static int call_first_argument(lua_State *L) {
+  lua_call(L, lua_gettop(L) - 1, LUA_MULTRET);
+  return lua_gettop(L);
+}
+
+/* The additional frame puts the calling Lua code out of the reach of describe_failure. */
+void lph_call_without_advice(lua_State *L, int nargs, int nresults) {
+  lua_pushcfunction(L, call_first_argument);
+  lua_insert(L, -nargs - 2);
+  lua_call(L, nargs + 1, nresults);
+}
+
 /* set_advice(rules): a copy of phub that is loaded later warns afresh */
 static int set_advice(lua_State *L) {
   luaL_checktype(L, 1, LUA_TTABLE);
