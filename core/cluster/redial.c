@@ -156,7 +156,7 @@ static bool is_name(const ph__target *t) {
 
 void ph__target_met(ph__target *t, const char *name, size_t n) {
   ph__node *node = t->node;
-  /* Another node has the last address of the one that was asked for. */
+  /* A different node now listens at the last known address of the requested node. */
   if (is_name(t) && !ph_same(t->text, t->text_len, name, n)) answer_all(t, PH_ENOTFOUND, NULL, 0);
   if (!node) t->node = ph__node_find(t->c, name, n);
   if (!node || (node->name_len == n && memcmp(node->name, name, n) == 0)) return;

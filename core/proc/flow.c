@@ -178,7 +178,7 @@ void ph__flow_deinit(ph_sys *s) {
   ph_index_deinit(&s->full);
 }
 
-/* After a reset, an XOFF may have gone over the new link, so it is taken back. */
+/* An XOFF that was queued before a reset may arrive over the new link, so each one is revoked. */
 void ph__flow_lost(ph_sys *s, ph_nodeent *e, int err) {
   while (!ph_list_empty(&e->full)) full_end(s, PH_CONTAINER(e->full.next, full, node), err);
   while (!ph_list_empty(&e->throttles))

@@ -88,7 +88,7 @@ void ph__event_joined(ph_hub *h, ph_member *m) {
   if (ph__event_wanted(&h->events, PH_E_STAYING)) m->newcomer = h->events.newcomers = true;
   redistribution(h, PH_E_PRE_REDISTRIBUTION, true, m->node);
   redistribution(h, PH_E_POST_REDISTRIBUTION, true, m->node);
-  if (m->leaving) ph__event_goes(h, m); /* it has said so before it entered the view */
+  if (m->leaving) ph__event_goes(h, m); /* it announced its leave before it joined */
 }
 
 void ph__event_goes(ph_hub *h, const ph_member *m) {

@@ -52,8 +52,8 @@ static bool must_stand_back(const lph_task *t) {
   return t->state != LPH_PREEMPTED && t->proc && t->proc->computes;
 }
 
-/* True while the hub holds its server, whose state may be elsewhere: a change would be lost. A
- * callback that still runs may be waiting for the coroutine. */
+/* True while the hub holds the coroutine's server: the state may be on another node, so a change
+ * would be lost. False while a callback runs, because it may be waiting for the coroutine. */
 static bool is_server_held(const lph_task *t) {
   const lph_proc *lp = t->proc;
   if (t->state != LPH_PLAIN_WOKEN || !lp || !lp->module || lp->task) return false;

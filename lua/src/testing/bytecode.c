@@ -77,7 +77,7 @@ static int find_code(lua_State *L) {
 
 /* ---- In a node's state ---- */
 
-/* The end of a path, with so many parts. */
+/* The last `parts` components of a path. */
 static const char *tail_of(const char *path, int parts) {
   for (const char *at = path + strlen(path); at > path; at--)
     if (at[-1] == '/' && --parts == 0) return at;
@@ -104,7 +104,7 @@ static const char *push_chunk_name(lua_State *L, const char *path, int parts) {
   return lua_tostring(L, name);
 }
 
-/* True: the file's function is at the top. So many `parts` of the path name its chunk. */
+/* True: the file's function is on the top. The path's last `parts` components name the chunk. */
 static bool load_cached(const lph_bytecode *cache, lua_State *L, const char *path, int parts) {
   const char *chunk_name = push_chunk_name(L, path, parts);
   lua_State *compiler = cache->compiler;
@@ -122,7 +122,7 @@ static bool load_cached(const lph_bytecode *cache, lua_State *L, const char *pat
   return status == LUA_OK;
 }
 
-/* How many parts of its path a module's name stands for. */
+/* The number of components of the path that lie below the entry of package.path. */
 static int count_parts(const char *module, const char *path) {
   int parts = 1;
   const char *last = module;
@@ -157,7 +157,7 @@ static int search(lua_State *L) {
   return 2;
 }
 
-/* In this frame, so that the levels of the stack and the texts of errors stay as they are. */
+/* Runs the replaced function without a new frame, so stack levels and error texts do not change. */
 static int call_original(lua_State *L) {
   return lua_tocfunction(L, lua_upvalueindex(ORIGINAL))(L);
 }

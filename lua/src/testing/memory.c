@@ -19,7 +19,7 @@ enum { PARTS = 16, SMALL = 1024, CLASSES = SMALL / 16 + 1, POWERS = 48 };
 /* when to collect: at twice what the last collection has left, and so much more */
 enum { SPARE_OBJECTS = 20000, SPARE_BYTES = 32 << 20, LONG_STRING = 4096 };
 
-/* The blocks of one part and size share a sequence of draws. The core's count as one more part. */
+/* Blocks of one part and size share a sequence of draws. The core's blocks form one more part. */
 enum { SEQUENCES = 509, CORE_PART = PARTS };
 
 typedef struct part {
@@ -87,7 +87,7 @@ static void put(part *p, void *block, size_t size) {
   *list = block;
 }
 
-/* Whether and when such a block is made depends on paths, and on the addresses of C's strings. */
+/* True for a small string. Its allocation depends on paths, and on the addresses of C strings. */
 static bool is_incidental(size_t type, size_t size) {
   return type == LUA_TSTRING && size < LONG_STRING;
 }

@@ -17,7 +17,7 @@ begin
     select from phub.record where ctid = any (tids) for update skip locked) locked);
 end $$;
 
--- Locks what phub.erase removes. It leaves the records of a child with more than 1,000.
+-- Locks the rows that phub.erase deletes. If the child has over 1,000 records, phub.purge deletes those.
 create or replace function phub.lock_for_erase(h bigint, child_id bytea) returns boolean
 language plpgsql as $$
 begin
@@ -42,7 +42,7 @@ begin
 end $$;
 
 -- Locks the existing rows of a batch's RECORD and FIELDS operations, as strongly as the change needs.
--- Returns for each operation the place of its row: null if it has none, and (0,0) if another
+-- Returns for each operation the place (ctid) of its row: null if it has none, and (0,0) if another
 -- transaction has locked it.
 create or replace function phub.lock_changes(h bigint, kinds bigint[], ids bytea[], a_bytes bytea[],
   b_bytes bytea[]) returns tid[] language plpgsql as $$
