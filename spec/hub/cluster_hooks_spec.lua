@@ -46,3 +46,25 @@ describe("the hooks of a leave", function()
     assert.same(HOOKS, events(cluster[3], cluster[2]))
   end)
 end)
+
+it("pre_children_redistribution reports the instances that return when a partition heals", function()
+  local cluster <close> = testing.cluster { nodes = 2, setup = function()
+    local idle = { events = {} }
+    function idle.start() return phub.process.spawn_link(phub.process.sleep, math.huge) end
+    package.loaded.idle = idle
+    local function note(data) table.insert(idle.events, data.event .. " " .. data.children[1].id) end
+    assert(phub.start_link {
+      hub_id = "h",
+      hooks = { [phub.hook.pre_children_redistribution] = { { id = "note", fn = note } } },
+      redundancy_strategy = phub.strategy.redundancy.replication {},
+    })
+  end }
+  cluster[1]:run(function()
+    assert(phub.start_child("h", { id = "a", start = { "idle", "start" } }, { awaitable = true }):await():format())
+  end)
+  cluster:cut({ 1 }, { 2 })
+  cluster:sleep(20000)
+  cluster:heal()
+  cluster:sleep(20000)
+  assert.same({ "down a", "up a" }, cluster[1]:run(function() return package.loaded.idle.events end))
+end)

@@ -96,8 +96,10 @@ void ph__event_goes(ph_hub *h, const ph_member *m) {
   if (h->placement.copies == 1 || !ph__event_wanted(&h->events, PH_E_STAYING)) return;
   PH_EACH(const ph_fact, f, &m->facts, in_owner) {
     const ph_fact *own = ph__fact_find(f->row, &h->self);
-    if (f->state == PH_FACT_RUNNING && own && own->state == PH_FACT_RUNNING)
-      stays(own, m->node, false);
+    if (f->state != PH_FACT_RUNNING || !own || own->state != PH_FACT_RUNNING) continue;
+    stays(own, m->node, false);
+    /* The end of a partition brings this view back, in which the child is then not new. */
+    f->row->child->placed = ~(uint32_t)h->view.hash;
   }
 }
 
