@@ -267,6 +267,11 @@
     "an unlisted instance remains") \
   X(HELD_END, "a node without a quorum releases the row of a child that has ended", \
     "a finished job runs again") \
+  X(SECOND_CLAIM, "a lookup claims a row beside a handle of its session", \
+    "a row is released while its child runs") \
+  X(EARLY_TIMER, "an unused early claim leaves its child asleep", "a timer of a sleeper never fires") \
+  X(EARLY_START, "a lookup claims a row that is being started", \
+    "a child runs whose start was answered with an error") \
   X(KILLED_HUB, "a child that was starting when its hub was killed ends of its own accord", \
     "a temporary child is gone, although it has only obeyed") \
   X(ROLLBACK_TIME, "a rollback has only the time limit of the starts", \

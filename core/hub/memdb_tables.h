@@ -16,6 +16,9 @@ typedef struct ph_memdb_tables {
 void ph__memdb_tables_init(ph_memdb_tables *t, const ph_env *env);
 void ph__memdb_tables_deinit(ph_memdb_tables *t);
 bool ph__memdb_contains(const ph_memdb_tables *t, ph_key text);
+/* Writes outcomes: CREATED for each PH_DB_TAKE whose row is missing now, and NO for the others.
+ * False if there is no such operation. */
+bool ph__memdb_preview(ph_memdb_tables *t, uint64_t hub, ph_key request, ph_buf *outcomes);
 int ph__memdb_execute(ph_memdb_tables *t, uint64_t hub, ph_key request,
                       ph_buf *reply) PH_MUST_CHECK;
 

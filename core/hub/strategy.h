@@ -123,6 +123,8 @@ typedef struct ph_distribution { /* which nodes a child belongs to */
   /* This node is to have another child. Is it full, and can another one take the child? What the
    * others know of this node may be old. NULL: never. */
   bool (*declines)(void *self, ph_hub *h, const ph_row *r);
+  /* True if the first node for every child is its arbiter. NULL: false. */
+  bool (*prefers_arbiter)(void *self, const ph_hub *h);
   void (*agreed)(void *self, ph_hub *h); /* all members act on another view; may be NULL */
   bool single; /* It places one instance of each child, so `singularity` must go with it. */
   bool guided; /* Each start names the nodes of its children (ph_spec.nodes). */

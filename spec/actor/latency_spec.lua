@@ -7,10 +7,12 @@ local start = require "spec.bench.latency.system"
 local BASELINE = {
   directories = { write = 5.1, call = 16.1, creation = 10.8, order = 32.4, order_at_once = 22.4, twenty_at_once = 20,
     sleeper = 6.3 },
-  postgres = { write = 5.1, call = 16.1, creation = 20.2, order = 41.8, order_at_once = 31.5, twenty_at_once = 18,
-    sleeper = 14.3 },
+  postgres = { write = 5.1, call = 16.1, creation = 10.8, order = 32.4, order_at_once = 22.3, twenty_at_once = 18,
+    sleeper = 10.3 },
 }
-local ASLEEP_MS = 3700000
+local ROUND_TRIPS = { -- of one caller, and of 60 at once
+  write = { 2.6, 3.8 }, sleeper = { 5.2, 7.8 }, creation = { 5.3, 7.8 }, order = { 16.6, 24.7 },
+}
 local TOLERANCE = 0.05 -- below one more sync or round trip, except for an order
 
 describe("with 1 ms between nodes and 2 ms for a sync", function()
@@ -25,7 +27,7 @@ describe("with 1 ms between nodes and 2 ms for a sync", function()
         order_at_once = system:latency { "order", "all" },
         twenty_at_once = (system:fan_out "all"),
       }
-      system.cluster:sleep(ASLEEP_MS)
+      system:await_sleep()
       figures.sleeper = system:latency { "account", "add" }
       local differences = {}
       for name, ms in pairs(figures) do
@@ -37,4 +39,19 @@ describe("with 1 ms between nodes and 2 ms for a sync", function()
       assert(answered > 10000 and delivered > 10000, ("%.0f casts/s, %.0f delivered"):format(answered, delivered))
     end)
   end
+end)
+
+describe("with 10 ms between all hosts and PostgreSQL", function()
+  it("actors take the round trips of the baseline", function()
+    local system <close> = start("postgres", 3, 60)
+    local differences = {}
+    for name, pair in pairs(system:main_round_trips(60)) do
+      for i, trips in ipairs(pair) do
+        local expected = ROUND_TRIPS[name][i]
+        local is_near = math.abs(trips / expected - 1) <= TOLERANCE
+        if not is_near then table.insert(differences, ("%s: %.1f instead of %s"):format(name, trips, expected)) end
+      end
+    end
+    assert.same({}, differences)
+  end)
 end)

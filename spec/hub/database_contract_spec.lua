@@ -13,7 +13,8 @@ local CREATE, ABANDON, STOP, CLAIM, PROPOSE, SAVE, RECORD, RESPEC, RELEASE, DELE
 local IMPORT, RENEW, KEEP, TOKEN = 14, 16, 17, 27
 local FIND, LOAD, SESSIONS, MARKS, DUE, LIST, STOPS = 20, 21, 22, 23, 24, 25, 26
 local SET_UPTIME, UPTIME, SEGMENT = 18, 28, 29
-local NO, DONE, BUSY, MARKED, ASLEEP, AGAIN = 0, 1, 2, 3, 4, 6
+local TAKE, AND_LOAD = -1, 1
+local NO, DONE, BUSY, MARKED, ASLEEP, AGAIN, CREATED = 0, 1, 2, 3, 4, 6, 7
 local NEVER = math.maxinteger
 local SEED = require "spec.support.seed"
 
@@ -92,6 +93,46 @@ local function examples(connect)
     assert.equal(ASLEEP, b:write { CREATE, "x", n = 2, a = "other" })
     assert.same({}, b:read { DUE, n = -1, m = 99 })
     assert.same({ "x" }, b:read { DUE, n = -1, m = 100 })
+  end)
+
+  it("takes a free row, and none that is held or being started or stopped", function()
+    for _, id in ipairs { "asleep", "own", "stopped" } do a:start(id) end
+    a:write({ SAVE, "stopped", a = "state", m = 1 }, { CREATE, "new", n = 1, a = "spec" })
+    b:write { STOP, "stopped" }
+    a:write({ RELEASE, "asleep", n = 100 }, { RELEASE, "stopped" })
+    for _, id in ipairs { "own", "new", "stopped" } do
+      for _, session in ipairs { a, b } do assert.equal(BUSY, session:write { TAKE, id, a = "other" }, id) end
+    end
+    assert.equal(DONE, b:write { TAKE, "asleep", a = "other" })
+    assert.equal(DONE, b:write { SAVE, "asleep", a = "state" })
+    assert.same({ "spec", "state" }, a:read { LOAD, "asleep" })
+  end)
+
+  it("reserves a missing row, which outlasts its holder only with a state", function()
+    for _, id in ipairs { "closed", "kept", "released", "saved" } do
+      assert.equal(CREATED, a:write { TAKE, id, n = 1, a = "spec" })
+    end
+    assert.same({ BUSY, BUSY }, { b:write({ CLAIM, "closed" }, { CREATE, "kept", a = "spec" }) })
+    a:write({ SAVE, "kept", a = "state" }, { SAVE, "saved", a = "state" })
+    a:write({ RELEASE, "released" }, { RELEASE, "saved", n = 100 })
+    b:write { CLOSE, n = a.id, m = -1 }
+    assert.same({ "kept", "saved" }, b:read { LIST })
+    assert.same({ "kept" }, b:read { DUE, n = -1, m = 99 })
+  end)
+
+  it("loads the rows of claims after their commit, also for a repeated batch", function()
+    for _, id in ipairs { "x", "y", "z" } do
+      a:start(id)
+      a:write({ SAVE, id, a = "state " .. id }, { RECORD, id, a = "key", b = "value" })
+      a:write { RELEASE, id, n = NEVER }
+    end
+    local ops = { { CLAIM, "x" }, { CLAIM, "y", m = AND_LOAD }, { TAKE, "z", m = AND_LOAD, a = "other" } }
+    for _ = 1, 2 do
+      local loaded = {}
+      for i, row in ipairs(exchange(db, WRITE, b.id, 1, ops)) do loaded[i] = ("%d %q"):format(row[1], row[6]) end
+      assert.equal([[0 "\1\1\1" 2 "spec" 2 "state y" 2 "key" 3 "spec" 3 "state z" 3 "key"]], table.concat(loaded, " "))
+    end
+    assert.same({}, exchange(db, WRITE, b.id, 3, ops))
   end)
 
   it("creates a static child once for each spec", function()
@@ -181,7 +222,7 @@ local function pick(list) return list[math.random(#list)] end
 
 local IDS = { "a", "b", "c\0", "\255" }
 local KINDS = { CREATE, CREATE, ABANDON, STOP, CLAIM, CLAIM, CLAIM, PROPOSE, SAVE, SAVE, RESPEC, RELEASE, DELETE,
-  UNLIST, DECLARE, RENEW, KEEP, KEEP }
+  UNLIST, DECLARE, RENEW, KEEP, KEEP, TAKE, TAKE }
 
 local function random_write(all, own)
   local ops = {}

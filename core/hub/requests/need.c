@@ -42,6 +42,7 @@ int ph__need_submit(ph_hub *h, ph_pending *p, const ph_origin *origin) {
   if (!err) by.spec = NULL; /* the operation's */
   ph__origin_end(h, &by);
   op->for_messages = true;
+  if (!err) op->rows->has_row = p->is_reserved && h->directory->take;
   if (!err) err = ph_op_submit(op, &o, done, h);
   p->start = op->base;
   if (err) ph_op_free(op);

@@ -145,6 +145,7 @@ typedef struct hs {
   ph_buf given[PH_KINDS], strategies; /* and their strategies: see hs_strategy */
   bool mirror;
   bool durable;            /* so are children that start from now on */
+  bool has_actors;         /* and they have the start module of actors */
   uint64_t sleep_after;    /* of these, ms; 0: they do not sleep */
   const char *shutdown;    /* of specs to come, such as "infinity"; NULL: the default */
   uint64_t argument;       /* for the start functions of specs to come; 0: they have none */

@@ -76,7 +76,11 @@ int lph_pg_init(lph_pg *pg, const char *target) {
   *pg = (lph_pg){.interrupt = -1, .connect_seconds = 5};
   ph_env_real(&pg->env);
   snprintf(pg->tag, sizeof pg->tag, "/* %016llx */", (unsigned long long)ph_random64(&pg->env));
-  for (int i = 0; i < LPH_PG_COLUMNS; i++) ph_buf_init(&pg->columns[i], &pg->env);
+  for (int i = 0; i < LPH_PG_COLUMNS; i++) {
+    ph_buf_init(&pg->columns[i], &pg->env);
+    ph_buf_init(&pg->load_columns[i], &pg->env);
+  }
+  ph_buf_init(&pg->load_ops, &pg->env);
   if (!(pg->target = ph_strndup(&pg->env, target, strlen(target)))) return PH_ENOMEM;
   pthread_once(&once, load);
   if (!is_loaded)
@@ -97,7 +101,11 @@ int lph_pg_init(lph_pg *pg, const char *target) {
 void lph_pg_deinit(lph_pg *pg) {
   if (pg->conn) lph_pq.PQfinish(pg->conn);
   pg->conn = NULL;
-  for (int i = 0; i < LPH_PG_COLUMNS; i++) ph_buf_deinit(&pg->columns[i]);
+  for (int i = 0; i < LPH_PG_COLUMNS; i++) {
+    ph_buf_deinit(&pg->columns[i]);
+    ph_buf_deinit(&pg->load_columns[i]);
+  }
+  ph_buf_deinit(&pg->load_ops);
   ph_free(&pg->env, pg->target);
   pg->target = NULL;
 }

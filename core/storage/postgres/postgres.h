@@ -23,6 +23,8 @@ typedef struct lph_pg {
   const char *keepalive; /* optional: that of keepalives_idle and keepalives_interval */
   /* Optional: reports on a slow statement, like ph_hub_database_waits. */
   void (*waits)(struct lph_pg *pg, const char *obstacle);
+  /* Optional: gets the outcomes of a write that creates a row, like ph_hub_database_previewed. */
+  void (*previews)(struct lph_pg *pg, ph_key outcomes);
   uint64_t identity, place; /* of the hub, and of its database: see phub.attach */
   char encoding[16];        /* of the database; set by lph_pg_set_up */
   char why[LPH_PG_WHY];     /* of the last error */
@@ -33,8 +35,12 @@ typedef struct lph_pg {
   bool is_unreplicated; /* the server has stopped waiting for its standby */
   bool has_notice;      /* set by each notice */
   bool is_promoted;     /* a pooler still announces the server as a standby */
+  int probed_pid;       /* the backend, as the connection has named it, for which the next holds */
+  bool is_pooled;       /* statements run in another backend than that */
   int64_t format;
   ph_buf columns[LPH_PG_COLUMNS];
+  ph_buf load_columns[LPH_PG_COLUMNS]; /* of the loads that follow a write */
+  ph_buf load_ops;                     /* uint32_t: the number of each one's claim */
 } lph_pg;
 
 /* PH_ECONFIG: libpq refuses the string. PH_ESTORAGE: libpq is missing. PH_ENOMEM. lph_pg_deinit

@@ -7,6 +7,7 @@
 #include "hub/memdb.h"
 #include "process/lsched.h"
 #include "storage/postgres/postgres.h"
+#include "wire/writer.h"
 
 enum { STACK = 1 << 20 };
 
@@ -24,11 +25,13 @@ typedef struct lph_client {
   ph_key request;
   ph_buf reply;
   int err;
+  ph_buf preview;        /* the thread writes it once for a request, before `has_preview` */
   pthread_mutex_t mutex; /* for the rest */
   pthread_cond_t work;
   state state;
   bool has_news;        /* of a slow request, */
   const char *obstacle; /* for ph_hub_database_waits */
+  bool has_preview;
   bool has_thread, ends, is_detached;
 } lph_client;
 
@@ -36,6 +39,7 @@ static void client_free(lph_client *c) {
   ph_env env = c->pg.env;
   if (c->pg.interrupt >= 0) close(c->pg.interrupt);
   ph_buf_deinit(&c->reply);
+  ph_buf_deinit(&c->preview);
   lph_pg_deinit(&c->pg);
   pthread_cond_destroy(&c->work);
   pthread_mutex_destroy(&c->mutex);
@@ -51,6 +55,16 @@ static void note_wait(lph_pg *pg, const char *obstacle) {
   ph_rt_ready(c->rt);
 }
 
+static void note_preview(lph_pg *pg, ph_key outcomes) {
+  lph_client *c = PH_CONTAINER(pg, lph_client, pg);
+  ph_buf_reset(&c->preview);
+  ph_w_raw(&c->preview, outcomes.p, outcomes.n);
+  pthread_mutex_lock(&c->mutex);
+  c->has_preview = !c->preview.oom;
+  pthread_mutex_unlock(&c->mutex);
+  ph_rt_ready(c->rt);
+}
+
 /* ---- The thread. Its functions are called with the mutex. */
 
 static void attach(lph_client *c) {
@@ -60,6 +74,7 @@ static void attach(lph_client *c) {
   if (!c->err) c->err = lph_pg_set_up(&c->pg);
   if (!c->err) c->err = lph_pg_attach(&c->pg, (ph_key){c->hub_id, c->hub_id_len}, &is_new);
   c->pg.waits = note_wait;
+  c->pg.previews = note_preview;
   pthread_mutex_lock(&c->mutex);
   c->state = IDLE;
   pthread_cond_signal(&c->work);
@@ -144,11 +159,15 @@ static void update_database(lph_client *c) {
 static void report(lph_client *c) {
   pthread_mutex_lock(&c->mutex);
   bool is_answered = c->state == ANSWERED, has_news = c->has_news;
+  bool has_preview = c->has_preview && !is_answered;
   const char *obstacle = c->obstacle;
   if (is_answered) c->state = IDLE;
-  c->has_news = false;
+  c->has_news = c->has_preview = false;
   pthread_mutex_unlock(&c->mutex);
   if (has_news) ph_hub_database_waits(c->hub->h, obstacle);
+  if (has_preview)
+    ph_hub_database_previewed(c->hub->h,
+                              (ph_key){ph_buf_at(&c->preview), ph_buf_size(&c->preview)});
   if (!is_answered) return;
   update_database(c);
   ph_hub_database_replied(c->hub->h, c->err, c->pg.why,
@@ -217,6 +236,7 @@ static lph_client *client_new(lph_ctx *ctx, const char *target, ph_key hub) {
   pthread_cond_init(&c->work, NULL);
   int err = lph_pg_init(&c->pg, target);
   ph_buf_init(&c->reply, &c->pg.env);
+  ph_buf_init(&c->preview, &c->pg.env);
   if (!err) err = start_thread(c);
   if (err) c->err = err;
   c->has_thread = !err;

@@ -8,6 +8,7 @@ local phub = require "phub"
 local clients = {}
 
 local serial, running, answered = 0, 0, 0
+local waited_ms = 0 -- by the callers of `start`
 local failure
 
 local function send(request, caller)
@@ -37,14 +38,16 @@ end
 function clients.start(request, caller, times)
   running = running + 1
   phub.process.spawn(function()
+    local began = phub.process.now()
     for _ = 1, times do send(request, caller) end
+    waited_ms = waited_ms + phub.process.now() - began
     running = running - 1
   end)
 end
 
 function clients.counts()
   assert(not failure, failure)
-  return { running = running, answered = answered }
+  return { running = running, answered = answered, waited_ms = waited_ms }
 end
 
 return clients

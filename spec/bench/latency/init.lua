@@ -5,7 +5,7 @@ local REQUESTS = {
   { "account", "add" }, { "account", "call" }, { "order", "create" }, { "order", "place" }, { "order", "all" },
 }
 local COUNTS = { "saves", "records", "commits", "stored_bytes", "frames", "sent_bytes", "operations" }
-local ASLEEP_MS = 3700000 -- an account sleeps after an hour
+local CALLERS = 60
 
 local function row(b, what, value, unit)
   b:row { key = "latency " .. what, what = what, nodes = 3, value = value, unit = unit }
@@ -32,10 +32,19 @@ local function measure_one_caller(b, storage)
     row(b, ("%s: 20 calls, %s"):format(storage, method), ms / 1000, "s")
     print_costs(b, "", costs)
   end
-  system.cluster:sleep(ASLEEP_MS)
+  system:await_sleep()
   local ms, costs = system:latency { "account", "add" }
   row(b, storage .. ": account.add of a sleeper", ms / 1000, "s")
   print_costs(b, "", costs)
+end
+
+local function measure_round_trips(b)
+  local system <close> = start("postgres", 3, CALLERS)
+  local figures = system:main_round_trips(CALLERS)
+  for _, name in ipairs { "write", "sleeper", "creation", "order" } do
+    local line = "postgres: %-8s  %4.1f round trips, and %4.1f with %d callers"
+    b.report:print(line:format(name, figures[name][1], figures[name][2], CALLERS))
+  end
 end
 
 local function measure_hot_actor(b, storage)
@@ -78,6 +87,7 @@ end
 return function(b)
   local revision = b.report.revision
   assert(not revision or revision ~= os.getenv "AGAINST", "simulated nodes run only this tree")
+  measure_round_trips(b)
   for _, storage in ipairs { "directories", "postgres" } do
     measure_one_caller(b, storage)
     measure_hot_actor(b, storage)

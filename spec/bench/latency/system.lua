@@ -5,8 +5,12 @@ local CLIENTS = "spec.bench.latency.clients"
 local DELAYS = { network = 1, sync = 2 }
 local STORAGES = { postgres = "postgresql://simulated/db" }
 local REST_MS = 12000 -- until receipts are removed
+local ASLEEP_MS = 3700000 -- an account sleeps after an hour
 local INSTANT_MS = 0.001
 local SAMPLES = 30
+local ROUND_TRIP_MS = 10
+-- A commit takes a second round trip, to the standby.
+local DISTANT = { network = ROUND_TRIP_MS / 2, sync = ROUND_TRIP_MS }
 
 local System = {}
 System.__index = System
@@ -14,6 +18,8 @@ System.__index = System
 function System:__close() self.cluster:close() end
 
 function System:rest() self.cluster:sleep(REST_MS) end
+
+function System:await_sleep() self.cluster:sleep(ASLEEP_MS) end
 
 function System:sum(name)
   local total = 0
@@ -97,6 +103,17 @@ function System:path(request)
   return (with_syncs - base) / 4, with_hops - base
 end
 
+--- The mean round trips of a request with a distant database. One caller at a time, or so many at once.
+function System:round_trips(request, callers)
+  if not callers then return self:latency(request, DISTANT) / ROUND_TRIP_MS end
+  self.cluster:set_delays(DISTANT)
+  self:rest()
+  local before = self:sum "waited_ms"
+  self:load(request, callers, 1)
+  self.cluster:set_delays(DELAYS)
+  return (self:sum "waited_ms" - before) / callers / ROUND_TRIP_MS
+end
+
 --- The ms until an account has the answers of 20 others, and the costs.
 function System:fan_out(method)
   self:rest()
@@ -134,6 +151,24 @@ function System:saturate(method, ms)
   answered = self:sum "answered" - answered
   local seconds = (cluster:now() - began) / 1000
   return answered / seconds, delivered / seconds
+end
+
+--- The round trips of the main requests with PostgreSQL, by name. Each figure is a pair: one caller, and `callers`.
+function System:main_round_trips(callers)
+  local function measure(request, prepare)
+    local pair = {}
+    for i, count in ipairs { false, callers } do
+      if prepare then prepare() end
+      pair[i] = self:round_trips(request, count)
+    end
+    return pair
+  end
+  local figures = {}
+  figures.write = measure { "account", "add" }
+  figures.creation = measure { "order", "create" }
+  figures.order = measure { "order", "place" }
+  figures.sleeper = measure({ "account", "add" }, function() self:await_sleep() end)
+  return figures
 end
 
 --- Starts a system in which the accounts of so many callers are awake.

@@ -29,6 +29,7 @@
 #define ROLLBACK "core/hub/requests/test/test_rollback"
 #define NO_PLACE "core/hub/placement/test/test_no_place"
 #define ENDING   "core/hub/children/test/test_ending"
+#define EARLY    "core/hub/durable/test/test_early"
 #define WIRE     "core/hub/registry/test/test_wire"
 #define BALANCER "core/hub/strategies/test/test_balancer"
 
@@ -96,6 +97,9 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_END_WITHOUT_ROW] = TEST(ENDING, a_child_that_moves_on_before_it_holds_its_row_ends),
     [PH_BREAK_DEFERRED_ROW] = TEST(ENDING, a_crashed_child_releases_its_row_to_a_waiting_holder),
     [PH_BREAK_ARRIVAL_ASKS] = TEST(ENDING, an_arrival_ends_if_its_child_crashes_and_begins_anew),
+    [PH_BREAK_SECOND_CLAIM] = TEST(EARLY, a_lookup_claims_no_row_that_a_handle_holds),
+    [PH_BREAK_EARLY_TIMER] = TEST(EARLY, a_sleeper_keeps_its_timer_if_its_claim_is_not_used),
+    [PH_BREAK_EARLY_START] = TEST(EARLY, a_lookup_leaves_a_row_that_is_being_started),
     [PH_BREAK_HELD_END] = TEST(ENDING, an_end_in_a_database_counts_although_the_quorum_is_lost),
     [PH_BREAK_KILLED_HUB] = TEST(ENDING, a_child_obeys_a_hub_that_was_killed_during_its_start),
     [PH_BREAK_ROLLBACK_TIME] = TEST(ROLLBACK, it_takes_the_time_it_has),

@@ -376,6 +376,12 @@ static void cancel_commits(cluster *c, int i) {
   ph_memdb_faults_of(c->w->database)->warns = percent / 100.0;
 }
 
+static void add_pooler(cluster *c, int i) {
+  (void)i;
+  TELL(c->s, -1, "the database is behind a pooler");
+  ph_memdb_faults_of(c->w->database)->is_pooled = true;
+}
+
 static void spoil_row(cluster *c, int i) {
   static const char *const names[] = {"healthy", "locked", "failing", "unsavable", "unreadable"};
   const hs_kid *k = draw_kid(c, i);
@@ -421,6 +427,7 @@ static const struct fault {
     {disturb_database, has_database, 4, true},
     {cut_database, has_database, 4, true},
     {cancel_commits, has_database, 2, true},
+    {add_pooler, has_database, 2, true},
     {spoil_row, has_database, 12, true},
 };
 enum { FAULT_KINDS = sizeof faults / sizeof *faults };
@@ -577,6 +584,7 @@ void sim_configure_durable(sim *s) {
   s->w->disks = s->w->always = !(s->weather & SIM_DATABASE);
   if (s->w->disks && sim_below(s, 2)) s->w->config.founding_size = (uint32_t)s->nodes;
   if (!s->w->disks) hs_database(s->w, s->seed);
+  s->w->has_actors = s->w->database && s->seed % 4 < 3;
   if (s->seed % 3 == 0) s->w->piece_bytes = PIECE_BYTES;
   if (s->seed % 2) sim_sleep_enable(s);
   s->far_us = sim_below(s, 3) ? 200 : 5000;

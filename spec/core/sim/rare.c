@@ -89,6 +89,8 @@ static const char *const known[] = {
     "a delta changes cached records",
     "a rejected request is split",
     "a write waits for its row",
+    "a handle inherits an early claim",
+    "an early claim is released",
     "a sleeper's state leaves memory",
     "a sleeper's keys and rows leave memory",
     "a start leaves out a sleeper's records",

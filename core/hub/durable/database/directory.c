@@ -29,6 +29,7 @@ static bool continues(const ph_intent *next) {
 
 const ph_directory ph__database_directory = {.denial = denial,
                                              .find = ph__look_up,
+                                             .take = ph__look_up_and_claim,
                                              .file = ph__filing_submit,
                                              .withdraw = ph__filing_withdraw,
                                              .forget = ph__filing_forget,

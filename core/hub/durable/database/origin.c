@@ -73,6 +73,12 @@ int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) {
   return 0;
 }
 
+void ph__origin_op(const ph_hub *h, const ph_origin *origin, ph_db_op *op) {
+  op->n = (int64_t)(ph_random64(h->env) >> 1 | 1);
+  op->a = (ph_key){origin->spec->blob, origin->spec->blob_len};
+  if (origin->meta) op->b = (ph_key){origin->meta->data, origin->meta->len};
+}
+
 bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op) {
   if (!in->proposed || !ph__static_agrees(h, r, in->spec, in->meta)) return false;
   op->n = ph__list_version(h);

@@ -275,4 +275,5 @@ void ph__watch_end(ph_hub *h) {
 
 void ph__session_view_agreed(ph_hub *h) {
   h->session->watch.survey_at = 0;
+  ph__reservations_drop(h); /* their starts may go to other arbiters */
 }

@@ -62,8 +62,11 @@ begin
     elsif kinds[i] = 9 then -- The usual RELEASE takes one statement.
       update phub.child set owner = 0, due = nullif(ns[i], 9223372036854775807)
         where ctid = (select ctid from phub.child where hub = h and id = ids[i]
-          and owner = me and coalesce(due, 0) = 0 for no key update skip locked);
+          and owner = me and (coalesce(due, 0) = 0 or (due = -2 and state is not null))
+          for no key update skip locked);
       if found then outcome := 1; end if;
+    elsif kinds[i] = -1 then
+      outcome := phub.take(h, me, ids[i], ns[i], a_bytes[i], b_bytes[i]);
     elsif kinds[i] = 12 then
       outcome := phub.close(h, ns[i], ms[i]);
     elsif kinds[i] = 19 then
