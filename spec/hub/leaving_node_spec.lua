@@ -261,6 +261,21 @@ describe("a node that leaves as a busy child begins to move", function()
     end)
   end
 
+  it("does not wait for the loss of that child's node, if it is an observer", function()
+    local cluster <close> = testing.cluster { nodes = 3, node = { heartbeat_timeout = 30000 }, setup = define_counter }
+    for i = 1, 2 do cluster[i]:run(start_hub, "cold_swap") end
+    cluster[3]:run(function() assert(phub.start_link { hub_id = "a", runs_children = false }) end)
+    cluster:settle()
+    cluster[1]:run(start_here, "a", { id = "counter", start = { "counter", "start" } })
+    cluster[1]:run(function() assert(phub.cast("a", "counter", "work")) end)
+    cluster[1]:run(move_later, cluster[2].name)
+    cluster:sleep(300)
+    cluster[1]:pause()
+    local began = cluster:now()
+    cluster[3]:run(function() assert(phub.node.stop()) end)
+    assert.is_true(cluster:now() - began < 5000)
+  end)
+
   -- A hub ends only in one of its turns.
   local function keep_hub_busy()
     phub.process.spawn(function()
