@@ -140,6 +140,20 @@ describe("the log", function()
     assert.matches("bad\n[^\n]*queued\n[^\n]*phub.log_to: no connection\n$", errors)
   end)
 
+  it("names the reason of an exit that ends the function at once", function()
+    local _, _, errors = script([[
+      local core = require "phub.core"
+      phub.run(function()
+        phub.log_to(function() process.exit "no connection" end)
+        core.log("error", "bad")
+        local last = core.log_last()
+        for _ = 1, 1000 do
+          if core.log_last() == last then process.sleep(1) end
+        end
+      end)]])
+    assert.matches("phub.log_to: no connection\n$", errors)
+  end)
+
   it("tells the function how many lines it had no room for", function()
     local _, out, errors = script([[
       local core = require "phub.core"
