@@ -372,6 +372,8 @@ describe("habits from plain servers", function()
       send_after = function() process.send_after(process.self(), 100, "late") end,
       spawn = function() process.spawn(5) end,
       start_child = function() phub.start_child("actors", 5) end,
+      timer = function() phub.gen_server.timer(5, "x") end,
+      cancel_timer = function() phub.gen_server.cancel_timer(5) end,
     } do
       local message = act(function() return select(2, pcall(mistake)) end)
       assert.matches("actor_spec.lua:%d+: bad argument #%d to '" .. name .. "'", message)
