@@ -188,6 +188,22 @@ describe("restart_child", function()
     end))
   end)
 
+  it("restarts each replica if one of them asks for it", function()
+    local cluster <close> = new_cluster(3)
+    cluster[1]:run(open)
+    for _, node in ipairs(cluster) do
+      cluster:settle()
+      local before = node:run(instances)
+      node:run(function()
+        package.loaded.wallet.handle_cast = function() phub.restart_child("h", "w") end
+        phub.gen_server.cast(instances()[phub.node.self()], "restart")
+      end)
+      cluster:sleep(10000)
+      local after = node:run(instances)
+      for _, holder in ipairs(cluster) do assert.not_equal(before[holder.name], assert(after[holder.name])) end
+    end
+  end)
+
   for _, replicas in ipairs { 2, 3 } do
     it(("keeps the other %d of its replicas while one fails to start, and says why"):format(replicas - 1), function()
       local cluster <close> = new_cluster(replicas, FIRST_SEED)

@@ -129,6 +129,7 @@ local function runs_without(hub_id, id, node)
 end
 
 --- Returns the first of `candidates` that is among `holding`, and whose instance has not been restarted.
+--- This node comes last, because the caller may end with its instance.
 ---@param candidates string[]
 ---@param holding string[]
 ---@param done table<string, true>
@@ -136,9 +137,14 @@ end
 local function next_turn(candidates, holding, done)
   local holds = {}
   for _, node in ipairs(holding) do holds[node] = true end
+  local own ---@type string?
   for _, node in ipairs(candidates) do
-    if holds[node] and not done[node] then return node end
+    if holds[node] and not done[node] then
+      if node ~= core.node_self() then return node end
+      own = node
+    end
   end
+  return own
 end
 
 --- An error if one of `nodes` was lost before its restart. Behind a partition, it still runs the old spec.
@@ -172,7 +178,7 @@ local function restart_all(hub_id, id, spec, deadline)
   local done = {} ---@type table<string, true>
   while true do
     local nodes, before = holders(hub_id, id)
-    -- Missing replicas go first and have to run, or their failure would take the others down too.
+    -- Replicas that are down go first and must run again. Otherwise a bad spec could stop the last running one.
     local lacks_replicas = count(before) < core.hub_instances(hub_id)
     local down = lacks_replicas and left > 0 and next_turn(down_nodes(nodes, before), nodes, done)
     local enough = count(before) + (down and 1 or 0)
