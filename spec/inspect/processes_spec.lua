@@ -273,6 +273,28 @@ describe("phub inspect", function()
     has(says(cluster[1], "inspect", "hall"), 'unread messages %(1%):\n[^\n]*"kept"')
   end)
 
+  it("shows a path of those matches that have it, whether they run or sleep", function()
+    local hubs = { "rooms", "halls" }
+    for _, has_key in ipairs(hubs) do
+      local cluster <close> = rooms(1)
+      cluster[1]:run(function()
+        assert(phub.start_link { hub_id = "halls" })
+        for _, hub in ipairs(hubs) do
+          local spec = { id = "a", start = { ROOM, "start" }, durable = true, sleep_after = 5000 }
+          assert(phub.call(hub, spec, { "set", { key = hub == has_key and 7 or nil } }))
+        end
+      end)
+      for _ = 1, 2 do
+        has(says(cluster[1], "inspect", "a", "--path", "key"), "state.key = 7")
+        local code, text = phub_command(cluster[1], { "inspect", "a", "--path", "other" })
+        has(code .. " " .. text, '^1 .*state has no key "other"')
+        cluster:sleep(10000)
+      end
+      cluster[1]:run(function() assert(phub.call("rooms", "a", { "add", 1 })) end)
+      has(says(cluster[1], "inspect", "a", "--path", "key"), "state.key = 7")
+    end
+  end)
+
   it("explains wrong targets and paths", function()
     local cluster <close> = rooms(1)
     open(cluster[1], "hall")

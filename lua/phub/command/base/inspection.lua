@@ -99,9 +99,19 @@ local function add_child(found, node, answer, query)
   end
   if has_process or query.node and not is_on_node(answer, query.node) then return nil end
   local child = { hub = answer.hub, id = answer.id, waiting = answer.waiting, why = why.text(answer), cuts = {} }
-  table.insert(found.resting, child)
   local wants_state = not query.root or query.root == "state"
-  if answer.waiting == "asleep" and wants_state then return add_saved_state(node, child, query) end
+  local err = answer.waiting == "asleep" and wants_state and add_saved_state(node, child, query) or nil
+  if not (err and query.root) then table.insert(found.resting, child) end
+  return err
+end
+
+---@param found phub.inspection
+---@return boolean
+local function has_contents(found)
+  for _, child in ipairs(found.resting) do
+    if child.part then return true end
+  end
+  return found.reports[1] ~= nil
 end
 
 ---@param node phub.command.link|phub.console.node
@@ -115,12 +125,13 @@ function inspection.read(node, target, query)
   local found = { reports = findings.reports, resting = {}, gaps = inspection.gaps(findings.failed), is_unsure = false }
   for _, failure in pairs(findings.failed) do found.is_unsure = found.is_unsure or failure.code ~= "not_supported" end
   local may_be_child = findings.knowers[1] or not found.reports[1] and not target:find "^<.*>$"
-  if not may_be_child then return found end
   local knower = findings.knowers[1] and relayed(node, findings.knowers[1]) or node
-  for _, answer in ipairs(knower:ask { "why", target, query.hub } or {}) do
-    err = add_child(found, knower, answer, query)
-    if err then return nil, err end
+  local refusal = findings.refusal
+  for _, answer in ipairs(may_be_child and knower:ask { "why", target, query.hub } or {}) do
+    local may_lack_path = findings.refusal and not answer.waiting -- it would be listed as having no process
+    if not may_lack_path then refusal = add_child(found, knower, answer, query) or refusal end
   end
+  if refusal and not has_contents(found) then return nil, refusal end
   return found
 end
 

@@ -23,6 +23,7 @@ local INSPECT_MS, LIST_MS = 4000, 20000 -- for the answer of another node
 ---@field reports phub.processes.report[]
 ---@field knowers string[]  nodes that know a child with that id
 ---@field failed table<string, phub.error>  by node
+---@field refusal? phub.error  of a match that lacks the query's path
 
 ---@param node? string  default: all in view
 local function ask_nodes(node, question, ms, say)
@@ -33,33 +34,31 @@ end
 ---@param target string
 ---@param query phub.processes.query
 function processes.inspect_here(_, target, query)
-  local reports = {}
+  local reports, refusal = {}, nil
   for _, match in ipairs(targets.find(target, query.hub)) do
     local found, err = report.of(match.pid, query)
-    if err then return { reports = reports, refusal = err } end
+    refusal = refusal or err
     if found and match.hub then
       found.hub = match.hub
       found.id = target
     end
     reports[#reports + 1] = found
   end
-  return { reports = reports, knows_child = targets.hubs_with(target, query.hub)[1] ~= nil }
+  return { reports = reports, refusal = refusal, knows_child = targets.hubs_with(target, query.hub)[1] ~= nil }
 end
 
 ---@param target string
 ---@param query phub.processes.query
----@return phub.processes.findings?
----@return phub.error?
+---@return phub.processes.findings
 function processes.inspect(_, target, query)
   local node = query.node or target:find "^<.*>$" and targets.parse_pid(target) or nil
   local answers, failed = ask_nodes(node, { "processes", "inspect_here", target, query }, INSPECT_MS)
-  local findings, refusal = { reports = {}, knowers = {}, failed = failed }, nil
+  local findings = { reports = {}, knowers = {}, failed = failed } ---@type phub.processes.findings
   for name, answer in pairs(answers) do
     table.move(answer.reports, 1, #answer.reports, #findings.reports + 1, findings.reports)
     if answer.knows_child then table.insert(findings.knowers, name) end
-    refusal = refusal or answer.refusal
+    findings.refusal = findings.refusal or answer.refusal
   end
-  if refusal and not findings.reports[1] then return nil, refusal end
   table.sort(findings.reports, function(a, b) return a.pid < b.pid end)
   return findings
 end
