@@ -98,7 +98,7 @@ void ph__event_goes(ph_hub *h, const ph_member *m) {
     const ph_fact *own = ph__fact_find(f->row, &h->self);
     if (f->state != PH_FACT_RUNNING || !own || own->state != PH_FACT_RUNNING) continue;
     stays(own, m->node, false);
-    /* The end of a partition brings this view back, in which the child is then not new. */
+    /* A healed partition restores this view's hash. The child must not look newly placed then. */
     f->row->child->placed = ~(uint32_t)h->view.hash;
   }
 }
