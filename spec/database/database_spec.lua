@@ -693,3 +693,20 @@ describe("a child with many records", function()
     assert.equal(5000, cluster:call("c", "cancel"))
   end)
 end)
+
+describe("a save that sets a timer", function()
+  it("sends the state and that timer, and no removal of a record that is absent", function()
+    local cluster <close> = cluster_of(1)
+    cluster[1]:run(call, spec "a", "add")
+    local function count_operations(work)
+      local before = cluster.world:costs().operations
+      cluster[1]:run(work)
+      return cluster.world:costs().operations - before
+    end
+    local SAVES = 100
+    local operations = count_operations(function()
+      for i = 1, SAVES do call("a", 60000 + i) end
+    end)
+    assert.equal(2, operations // SAVES) -- the rest is for the session
+  end)
+end)
