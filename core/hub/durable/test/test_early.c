@@ -310,11 +310,16 @@ static void a_lookup_leaves_a_row_that_is_being_started(void **state) {
   assert_int_equal(child_row().x, PH_DB_NEW);
   begin_call(&c, ARBITER, "ok");
   hs_ms(w.s, 500);
-  assert_int_equal(child_row().z, session_of(CALLER));
+  int64_t owner = child_row().z;
   hs_op_wait(w.s, &op, PATIENCE_MS);
-  assert_int_equal(op.failed, 1);
+  int failed = op.failed;
   hs_op_end(&op);
-  assert_int_equal(finish_call(&c), 1);
+  bool is_answered = hs_until(w.s, is_over, &c, PATIENCE_MS);
+  hs_call_cancel(&c);
+  assert_int_equal(failed, 1);
+  assert_true(is_answered); /* by a child of its own spec, because the failed start has left none */
+  assert_int_equal(c.result, 1);
+  assert_int_equal(owner, session_of(CALLER));
 }
 
 static void a_reservation_ends_with_its_session(void **state) {
@@ -390,6 +395,24 @@ static void old_functions_cost_one_commit_a_minute(void **state) {
   assert_int_equal(w.inherited, 1);
 }
 
+static void a_damaged_offer_is_ignored(void **state) {
+  (void)state;
+  ph_hub *h = w.s->n[ARBITER].hub;
+  ph_origin whole = {hs_spec(w.s, h, "ok", "transient"), hs_metadata(h, "tag", 3)};
+  ph_buf b;
+  ph_buf_init(&b, h->env);
+  ph__offer_write(&b, &whole);
+  for (size_t len = 0; len <= ph_buf_size(&b); len++) {
+    ph_reader r;
+    ph_reader_init(&r, ph_buf_at(&b), len);
+    ph_origin offer = ph__offer_read(h, &r);
+    assert_ptr_equal(offer.spec, len == ph_buf_size(&b) ? whole.spec : NULL);
+    ph__origin_end(h, &offer);
+  }
+  ph_buf_deinit(&b);
+  ph__origin_end(h, &whole);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void) {
@@ -412,6 +435,7 @@ int main(void) {
       TEST(a_claim_without_a_load_reads_its_row_afterwards),
       TEST(a_sleeper_answers_once_its_row_has_recovered),
       TEST(old_functions_cost_one_commit_a_minute),
+      TEST(a_damaged_offer_is_ignored),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
