@@ -45,6 +45,37 @@ describe("the search of phub simulate", function()
       end]])
   end)
 
+  it("overlaps two calls that would each succeed, and whose methods call each other", function()
+    local code, out = support.simulate(support.save [[
+      local Reader = actor("reader", { public = { borrow = "book: name", give_back = "", rename = "to: string" } })
+      local Book = actor("book", { public = { recall = "", rate = "stars: integer" } })
+      function Reader:rename(to) self.title = #to end
+      function Book:rate(stars) self.stars = stars end
+      function Reader:borrow(book)
+        if self.book then return nil, "one_only" end
+        assert(Book(book):lend(actor.name()))
+        self.book = book
+      end
+      function Book:lend(reader)
+        if self.reader then return nil, "lent" end
+        self.reader = reader
+      end
+      function Reader:give_back()
+        if not self.book then return nil, "no_book" end
+        Book(self.book):clear()
+        self.book = nil
+      end
+      function Book:recall()
+        if not self.reader then return nil, "not_lent" end
+        Reader(self.reader):clear()
+        self.reader = nil
+      end
+      function Reader:clear() self.book = nil end
+      function Book:clear() self.reader = nil end]], "--runs 40")
+    assert.equal(1, code, out)
+    assert.matches("error: circular", out)
+  end)
+
   it("follows an actor with a random name that no reply has", function()
     assert_found [[
       local Desk = actor("desk", { public = { file = "", close = "ticket: string" } })

@@ -4,16 +4,27 @@ local core = require "phub.core"
 local out = require "phub.command.base.print"
 
 local STDERR = 2
+local TERMINAL_SECONDS, LOG_SECONDS = 0.05, 10 -- of CPU time between two reports of progress
 local SPEC_HEAD = 'local testing = require "phub.testing"\n\n'
 
 ---@param text? string|integer
 ---@return integer?
 local function to_integer(text) return math.tointeger(tonumber(text or "")) end
 
---- Replaces the last line of a terminal.
+local function clear_progress()
+  if core.is_terminal(STDERR) then io.stderr:write "\r\27[K" end
+end
+
+local shown_at = 0
+
+--- Replaces the last line of a terminal, or adds a line to a log.
 ---@param text string
 local function show_progress(text)
-  if core.is_terminal(STDERR) then io.stderr:write("\r\27[K", text) end
+  local is_terminal = core.is_terminal(STDERR)
+  if os.clock() < shown_at + (is_terminal and TERMINAL_SECONDS or LOG_SECONDS) then return end
+  shown_at = os.clock()
+  clear_progress()
+  io.stderr:write(text, is_terminal and "" or "\n")
 end
 
 ---@param path string
@@ -39,7 +50,7 @@ local function run(given)
   local function report(severity, kind, text, spec)
     counts[severity] = counts[severity] + 1
     specs[#specs + 1] = spec
-    show_progress ""
+    clear_progress()
     out.line(("%s: %s: %s"):format(severity, kind, out.plain(text)))
     if spec then out.line("\n" .. spec) end
     out.flush()
@@ -48,7 +59,7 @@ local function run(given)
     app = given[1], rules = given.rules, report = report, progress = show_progress,
     runs = to_integer(given.runs) or 100, seed = to_integer(given.seed) or 1,
   })
-  show_progress ""
+  clear_progress()
   if not ok then return command.misused(core.text(result)) end
   out.line(("%s, %s, %s, %d unchecked"):format(counted(result, "run"), counted(counts.error, "error"),
     counted(counts.warning, "warning"), counts.unchecked))

@@ -3,6 +3,8 @@ local client = require "phub.testing.simulation.node.client"
 local confinement = require "phub.testing.simulation.node.confinement"
 local core = require "phub.core"
 local detectors = require "phub.testing.simulation.node.detectors"
+local format = require "phub.rows.format"
+local hub_states = require "phub.hub.states"
 local json = require "phub.json"
 local load_rules = require "phub.testing.simulation.rules"
 local observers = require "phub.actor.observe.observers"
@@ -59,17 +61,42 @@ function jobs.view(ids)
   end
 end
 
+--- An empty table for each type.
+local function by_type()
+  local tables = {}
+  for _, def in ipairs(registry.all()) do tables[def.name] = not def.is_hidden and {} or nil end
+  return tables
+end
+
+--- By collection and key; nil if they cannot be read.
+local function read_rows(def, id)
+  local collections, parts = {}, {}
+  if not def.rows then return collections end
+  for name in pairs(def.rows) do collections[name] = {} end
+  local function add(pieces) table.insert(parts, table.concat(pieces)) end
+  if not hub_states.read_whole(registry.HUB, id, READ_MS, add) then return nil end
+  for name, record in pairs(assert(core.state_unpack(table.concat(parts))).rows or {}) do
+    local collection, key = format.parse(name)
+    if collections[collection] then collections[collection][key] = core.once_unpack(record[2]) end
+  end
+  return collections
+end
+
+--- The fields `actors` and `rows` of a world.
 function jobs.read(ids)
-  local actors, work = {}, native.read_meter()
-  for _, def in ipairs(registry.all()) do actors[def.name] = not def.is_hidden and {} or nil end
+  local actors, rows, work = by_type(), by_type(), native.read_meter()
   for _, id in ipairs(ids) do
     local def, name = assert(registry.parse_id(id))
     local state, err = states.read(def, name, READ_MS)
     if err then return nil end
-    actors[def.name][name] = state and setmetatable(state, nil) or nil
+    if state then
+      actors[def.name][name] = setmetatable(state, nil)
+      rows[def.name][name] = read_rows(def, id)
+      if not rows[def.name][name] then return nil end
+    end
     native.rewind_meter(work)
   end
-  return core.once_pack(actors, "states")
+  return core.once_pack({ actors = actors, rows = rows }, "states")
 end
 
 ---@param agent table
@@ -111,6 +138,8 @@ return function(agent, given_native, rules_file, libraries, max_work)
   function agent.has_awake_actor() return next(core.process_list(registry.HUB, "local") or {}) ~= nil end
   function agent.functions_run() return functions end
   agent.take_events = detectors.take_events
+  agent.by_type = by_type
+  agent.task_progress = detectors.task_progress
   agent.activity = detectors.activity
   agent.read_meter = native.read_meter
 end
