@@ -56,7 +56,8 @@ describe("phub serve", function()
         for i = 1, 300 do held[i] = assert(phub.socket.connect("127.0.0.1", request.params.port)) end
         held[300]:send "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
         assert(held[300]:receive())
-        return { body = tostring(#select(2, plain_select(nil, { luasocket.udp4() }, 0))) }
+        held.udp = luasocket.udp4() -- as garbage, it would free a low descriptor at some moment
+        return { body = tostring(#select(2, plain_select(nil, { held.udp }, 0))) }
       end)
       phub.gateway.route("GET /high", function()
         package.loaded.copas = require "spec.support.copas"
