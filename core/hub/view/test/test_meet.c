@@ -460,7 +460,7 @@ static void a_hub_ends_and_another_begins_on_its_node(void **state) {
       assert_true(ok);
       for (int k = 0; k < 200; k++) assert_int_equal(s->runs[k], 1);
       for (int k = 0; k < 200; k++) assert_int_equal(s->most[k], 1);
-      if (busy) hs_stop_all(s, i, 1000, 50); /* without a leave, nobody could withdraw them */
+      if (busy && leave) hs_stop_all(s, i, 1000, 50); /* failed starts were withdrawn */
       hs_rest(s, 200);
     }
     hs_free(s);
