@@ -98,7 +98,7 @@ describe("a hub on PostgreSQL", function()
 
   for _, case in ipairs {
     { "is locked", function() return server:hold "select from phub.child where id = 'bad' for update" end },
-    { "lock timeout", function() return server:hold "select from phub.record where id = 'bad' for update" end },
+    { "row is locked", function() return server:hold "select from phub.record where id = 'bad' for update" end },
     { "not this one", function() return trigger "raise 'not this one'" end },
     { "statement timeout", function() return trigger "perform pg_sleep(60)" end, "&options=-cstatement_timeout%3D999" },
   } do
