@@ -268,6 +268,21 @@ describe("PostgreSQL as a storage", function()
     assert.matches("no such child", command(1, "state", "get", "s3"))
   end)
 
+  it("shows a deleted actor that stays for its keys as nil in phub.states, and not in phub.fields", function()
+    local url, name = new_database()
+    c:add():eval_within(60000, [[
+      local Cart = phub.actor("cart", {})
+      function Cart:add() self.items = 1 end
+      function Cart:close() phub.actor.delete() end
+      phub.actor.start { storage = ... }
+      assert(Cart("ann"):add())
+      assert(Cart("bob"):add())
+      assert(Cart("bob", { key = "close" }):close()) ]], url)
+    local states = server:sql("select id, state from phub.states order by id", name)
+    assert.equal('cart:ann|{"items": 1}\ncart:bob|{"$lua": "nil"}', states)
+    assert.equal("cart:ann", server:sql("select encode(id, 'escape') from phub.fields", name))
+  end)
+
   it(("starts with %d sleepers without reading their rows, in the memory of an empty hub"):format(SLEEPERS), function()
     local url, name = new_database()
     local function rows_read()
