@@ -3,7 +3,8 @@
  *
  * A missing row is reserved: it is created as held and withdrawn, so that it vanishes with its
  * release unless it has a state by then. A reservation starts nothing. The asker starts the child
- * as usual, if a message still waits for it, and hears of a failure as usual.
+ * as usual, and receives the error if that fails. If no message waits for the child any more, the
+ * asker declines the reservation instead.
  *
  * A session has at most one claim for an id, because the release of one would free the other's row.
  * So a lookup does not claim beside a handle, and a handle inherits an early claim or releases it.
@@ -17,8 +18,8 @@ typedef enum step {
   TAKES,    /* PH_DB_TAKE is under way */
   CREATES,  /* the same, and a preview has announced a reservation */
   LOADS,    /* the row is held, but the reply had no load */
-  TAKEN,    /* the child has a start, which placement is about to look at */
-  RESERVED, /* the asker's start may come */
+  TAKEN,    /* the row is held and loaded, and the child's start awaits placement */
+  RESERVED, /* the new row is held, and waits for the asker's start */
   RELEASES,
   STEPS
 } step;
@@ -30,6 +31,7 @@ typedef struct early {
   bool may_hold;
   int64_t session;
   ph_question question; /* number 0: it is answered */
+  ph_question promised; /* the last question that was answered with PH_RESERVED */
   ph_query *heir;       /* the claim of a handle; NULL: none has opened */
   ph_found offer;       /* what a missing row is created from */
   ph_found found;
@@ -144,8 +146,13 @@ static void await_handle(ph_hub *h, early *e, step next) {
   move_to(e, e->heir ? &all->inherited : next == TAKEN ? &all->taken : &all->reserved);
 }
 
+static void promise(ph_hub *h, early *e, ph_question question) {
+  e->promised = question;
+  ph__lookup_answer(h, e->query.op.id, question, PH_RESERVED);
+}
+
 static void answer_reserved(ph_hub *h, early *e) {
-  if (e->question.number) ph__lookup_answer(h, e->query.op.id, take_question(e), PH_RESERVED);
+  if (e->question.number) promise(h, e, take_question(e));
 }
 
 /* The new row is known without a load. */
@@ -252,7 +259,7 @@ bool ph__early_claim(ph_hub *h, ph_key id, ph_question question, const ph_origin
   early *e = find(h, id);
   if (e) {
     bool is_reserved = reserves_for(e, offer->spec, offer->meta) && !e->heir;
-    if (is_reserved) ph__lookup_answer(h, id, question, PH_RESERVED);
+    if (is_reserved) promise(h, e, question);
     return is_reserved;
   }
   if (!may_claim(h, id) || !(e = early_new(h, id, offer))) return false;
@@ -261,9 +268,18 @@ bool ph__early_claim(ph_hub *h, ph_key id, ph_question question, const ph_origin
   return true;
 }
 
+bool ph__reservation_decline(ph_hub *h, ph_key id, ph_question question) {
+  early *e = question.number ? find(h, id) : NULL;
+  if (!e || e->promised.number != question.number || e->promised.asker != question.asker)
+    return false;
+  if (!ph_hub_find(h, id.p, id.n)) give_up(h, e);
+  return true;
+}
+
 /* ---- Handles */
 
-/* A static child claims with its spec. Only a request may create a child from a reservation. */
+/* A static child needs PH_DB_PROPOSE instead. A reservation suits only a start that a requester
+ * still waits for: any other start is stale if its row was missing. */
 static bool suits(const early *e, const ph_intent *in) {
   if (!in || in->proposed) return false;
   return e->step == TAKEN || (!in->confirmed && reserves_for(e, in->spec, in->meta));
@@ -297,6 +313,12 @@ static bool awaits_placement(ph_hub *h, const early *e) {
   return r && r->dirty;
 }
 
+/* For example, this node has found that it lacks the child's code. */
+static bool is_placed_elsewhere(ph_hub *h, const early *e) {
+  const ph_row *r = ph_hub_find(h, e->id, e->query.op.id.n);
+  return r && ph__home_of(h, r) != &h->self;
+}
+
 static uint64_t expire(ph_hub *h, const ph_list *list) {
   early *e;
   while ((e = PH_FIRST(early, list, list)) && e->expires_at <= ph_now(h->env)) give_up(h, e);
@@ -309,6 +331,8 @@ uint64_t ph__early_claims_run(ph_hub *h) {
   for (early *e; (e = PH_FIRST(early, &all->inherited, list));) hand_over(h, e);
   PH_EACH_SAFE(early, e, &all->taken, list)
     if (!awaits_placement(h, e)) give_up(h, e);
+  PH_EACH_SAFE(early, e, &all->reserved, list)
+    if (is_placed_elsewhere(h, e)) give_up(h, e);
   uint64_t taken_at = expire(h, &all->taken), reserved_at = expire(h, &all->reserved);
   return taken_at < reserved_at ? taken_at : reserved_at;
 }

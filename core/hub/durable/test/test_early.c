@@ -196,13 +196,21 @@ static void a_call_that_is_over_before_the_answer_starts_nothing(void **state) {
   assert_int_equal(w.s->starts[w.id], 0);
 }
 
+/* The caller is stalled, so it neither requests the start nor declines the reservation. */
 static void reserve_in_vain(void) {
   hs_call c;
   begin_call(&c, CALLER, "ok");
   hs_ms(w.s, 1);
   hs_call_cancel(&c);
+  hs_away(w.s, CALLER, 900);
   await_due(PH_DB_WITHDRAWN);
   hs_ms(w.s, 100);
+}
+
+static int64_t call_from_arbiter(const char *fn) {
+  hs_call c;
+  begin_call(&c, ARBITER, fn);
+  return finish_call(&c);
 }
 
 static void a_crash_of_the_arbiter_deletes_its_reservation(void **state) {
@@ -217,7 +225,7 @@ static void a_crash_of_the_arbiter_deletes_its_reservation(void **state) {
 static void the_next_call_uses_a_reservation(void **state) {
   (void)state;
   reserve_in_vain();
-  assert_int_equal(call("ok"), 1);
+  assert_int_equal(call_from_arbiter("ok"), 1);
   assert_int_equal(w.inherited, 1);
   assert_int_equal(w.released, 0);
 }
@@ -225,7 +233,7 @@ static void the_next_call_uses_a_reservation(void **state) {
 static void a_reservation_does_not_decide_the_spec_of_a_later_call(void **state) {
   (void)state;
   reserve_in_vain();
-  assert_int_equal(call("slow"), 1);
+  assert_int_equal(call_from_arbiter("slow"), 1);
   assert_int_equal(PH_FIRST(hs_kid, &w.s->n[ARBITER].kids, list)->kind, 's');
   assert_int_equal(w.s->starts[w.id], 1);
 }
