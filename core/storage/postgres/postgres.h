@@ -35,8 +35,8 @@ typedef struct lph_pg {
   bool is_unreplicated; /* the server has stopped waiting for its standby */
   bool has_notice;      /* set by each notice */
   bool is_promoted;     /* a pooler still announces the server as a standby */
-  int probed_pid;       /* the backend, as the connection has named it, for which the next holds */
-  bool is_pooled;       /* statements run in another backend than that */
+  int probed_pid;       /* PQbackendPID of the connection for which `is_pooled` was found out */
+  bool is_pooled;       /* statements run in a backend with another pid */
   int64_t format;
   ph_buf columns[LPH_PG_COLUMNS];
   ph_buf load_columns[LPH_PG_COLUMNS]; /* of the loads that follow a write */

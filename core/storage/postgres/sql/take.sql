@@ -1,4 +1,5 @@
--- PH_DB_TAKE. It waits for no row, because a plain lookup takes its place.
+-- PH_DB_TAKE. It answers BUSY instead of waiting for a locked row, and the hub then uses a plain lookup.
+-- Like CREATE, it does wait for an uncommitted insertion of the same id.
 create or replace function phub.take(h bigint, me bigint, child_id bytea, token bigint, a bytea,
   b bytea) returns int language plpgsql as $$
 begin
