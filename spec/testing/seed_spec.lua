@@ -85,4 +85,14 @@ describe("a file on a simulated node", function()
     assert.same({ "a.lua", "@" .. paths[1], 2 }, { first.short_src, first.source, first.currentline })
     assert.same({ "./a.lua", "@" .. paths[2], 1 }, { second.short_src, second.source, x })
   end)
+
+  it("has such a name in the functions of a test too, except in an error that `run` raises", function()
+    local cluster <close> = testing.cluster { nodes = 1 }
+    local CODE = "return select(2, pcall(function() error 'bad' end)), debug.getinfo(1, 'S').source"
+    for _, source in ipairs { "@a_spec.lua", "@spec/a_spec.lua", "@" .. ("/folder"):rep(30) .. "/a_spec.lua" } do
+      assert.same({ "a_spec.lua:1: bad", source }, { cluster[1]:run(load(CODE, source)) })
+      local raises = load("error 'bad'", source)
+      assert.same({ pcall(raises) }, { pcall(cluster[1].run, cluster[1], raises) })
+    end
+  end)
 end)

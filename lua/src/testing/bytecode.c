@@ -180,14 +180,30 @@ static int load_file(lua_State *L) {
   return 1;
 }
 
+/* Replaces the chunk name at the top by "@" and its path, or by nil if that is unknown. */
+static void replace_by_path(lua_State *L) {
+  size_t size;
+  const char *name = lua_tolstring(L, -1, &size);
+  bool is_from_test = name && name[0] == '=' && strlen(name) < size; /* see file_names.lua */
+  if (is_from_test) {
+    lua_pushfstring(L, "@%s/%s", name + strlen(name) + 1, name + 1);
+  } else {
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &sources_key);
+    lua_pushvalue(L, -2);
+    lua_rawget(L, -2);
+    lua_remove(L, -2);
+  }
+  lua_remove(L, -2);
+}
+
 /* debug.getinfo, with the path as `source` */
 static int get_info(lua_State *L) {
   call_original(L);
   int info = lua_gettop(L);
   if (!lua_istable(L, info)) return 1;
-  lua_rawgetp(L, LUA_REGISTRYINDEX, &sources_key);
   lua_getfield(L, info, "source");
-  if (lua_rawget(L, -2) != LUA_TNIL) lua_setfield(L, info, "source");
+  replace_by_path(L);
+  if (!lua_isnil(L, -1)) lua_setfield(L, info, "source");
   lua_settop(L, info);
   return 1;
 }
