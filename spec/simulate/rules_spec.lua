@@ -32,6 +32,12 @@ describe("at_rest", function()
     assert.matches("in time", replay(app, "return { at_rest = function() end }", steps))
   end)
 
+  it("hides no finding from a test whose steps rely on following the group at once", function()
+    local app = box(COUNT .. 'if self.n == 3 then error "in time" end actor.after(5000, "reset")') ..
+      "function Box:reset() self.n = -1 end"
+    assert.matches("in time", replay(app, NOT_TWO, { go("a", 1, 0), go("a", 2), go("a", 3) }))
+  end)
+
   it("sees rows, also after a group and of an actor that sleeps", function()
     local app = box('actor.rows "log":append { by = actor.caller() }', "rows = { log = {}, empty = {} }")
     local rules = [[return { at_rest = function(world)

@@ -79,11 +79,13 @@ function rest.check_after_step(run, step)
   if step[1] == "service" then return end -- it takes no time, so a group goes on
   if run.is_overlapping and not step.overlap then run.is_check_due = true end
   run.is_overlapping = step.overlap ~= nil
-  local is_wanted = run.is_check_due and run.rules.at_rest and not run.has_failed_early
+  local is_wanted = run.is_check_due and run.rules.at_rest and not (run.has_failed_early or run.script.never_pauses)
   local is_busy = run.is_over or run.is_overlapping or next(run.pending)
   if not is_wanted or is_busy or not is_quiet(run) then return end
   run.is_check_due = false
-  if is_suspicious(run) then rest.check_early(run) end
+  if not is_suspicious(run) then return end
+  run.has_paused = true
+  rest.check_early(run)
 end
 
 -- ---- The end
