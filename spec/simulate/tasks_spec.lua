@@ -17,10 +17,15 @@ describe("a task at the end of a run", function()
       ("function Box.tasks.t() %s end"):format(task)
   end
 
-  it("fails no printed test while it is still advancing", function()
+  it("fails no printed test while it is still advancing, but the test says what it has not checked", function()
     local script = support.script(app(POLL), RULES:format "")
     script.params = { ["box.go"] = "" }
+    local stderr, output = io.stderr, io.tmpfile()
+    finally(function() rawset(io, "stderr", stderr) end)
+    rawset(io, "stderr", output)
     assert.has_no.errors(function() testing.replay(script) end)
+    output:seek "set"
+    assert.matches("^unchecked: task: [^\n]*rules.lua:1: at_rest: [^\n]*still advancing%)\n$", output:read "a")
   end)
 
   it("excuses nothing if it has ended, or gets no further", function()
