@@ -9,16 +9,20 @@ local file_names = {}
 ---@return string? file
 local function split_path(fn) return debug.getinfo(fn, "S").source:match "^@(.*)/([^/]*)$" end
 
+---@param code string  from string.dump
+---@return string
+local function rename_chunk(code)
+  local directory, file = split_path(assert(load(code)))
+  if not directory then return code end
+  local first, last = code:find(("@%s/%s"):format(directory, file), 1, true)
+  return code:sub(1, first - 1) .. "=" .. file .. "\0" .. directory .. code:sub(last + 1)
+end
+
 --- Renames the chunks of the packed functions.
 ---@param packed phub.testing.packed
 function file_names.hide_directories(packed)
   for _, object in ipairs(packed.objects) do
-    local code, directory, file = object.code, nil, nil
-    if code then directory, file = split_path(assert(load(code))) end
-    if directory then
-      local first, last = code:find(("@%s/%s"):format(directory, file), 1, true)
-      object.code = code:sub(1, first - 1) .. "=" .. file .. "\0" .. directory .. code:sub(last + 1)
-    end
+    if object.code then object.code = rename_chunk(object.code) end
   end
 end
 

@@ -11,13 +11,13 @@ local Pairing = {}
 Pairing.__index = Pairing
 
 local MAX_DEPTH = 5
-local FREE_TRIES = 3
+local FREE_TRIES = 3 -- of a pair of methods, before it is chosen less often
 local MAX_GAP_MS = 5 -- about the time in which a call wakes its actor, and a cast from there arrives
 
 ---@return phub.simulation.pairing
 function Pairing.new() return setmetatable({ reached = {}, tries = {} }, Pairing) end
 
---- A call that has overlapped no other has led to a method of another actor, which has this type.
+--- Records that the action has run a method of another actor, of this type.
 ---@param action phub.simulation.action
 ---@param type_name string
 function Pairing:learn(action, type_name)
@@ -48,7 +48,8 @@ function Pairing.texts_in(value)
   return texts
 end
 
---- The called actor, and those of the types that the method has reached before, if the call or the state names them.
+--- The actors that a call will probably touch: the called one, and others that the call or its actor's state names.
+--- Only types that the method has reached before count. The only actor of such a type needs no naming.
 ---@param self phub.simulation.pairing
 ---@param record phub.simulation.record
 ---@param candidate phub.simulation.candidate

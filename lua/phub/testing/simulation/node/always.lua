@@ -19,7 +19,7 @@ local always = {}
 ---@type table<phub.actor.call, { message: phub.actor.message, saved: string|false }>
 local beginnings = setmetatable({}, { __mode = "k" })
 
---- Keeps what the method may change.
+--- Copies the message and the saved state before the method can change them.
 ---@param call phub.actor.call
 function always.begin(call)
   beginnings[call] = { message = core.copy(call.message), saved = core.once_saved_state(core.self()) or false }
