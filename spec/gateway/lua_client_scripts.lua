@@ -377,6 +377,35 @@ tests["keeps its watches if a claim differs in every token"] = function()
   same({ 1, 2, 3 }, seen)
 end
 
+tests["reopens a watch that began while a claim was changing, once that has settled"] = function()
+  local TOKENS = { "e30.eyJzdWIiOiJhbm4iLCJvcmciOjF9.c2ln", "e30.eyJzdWIiOiJhbm4iLCJvcmciOjJ9.c2ln" } -- with org 1 and 2
+  for _, last in ipairs(TOKENS) do
+    local answers, settled = 0, nil
+    local function token()
+      answers = answers + 1
+      return settled or TOKENS[answers % 2 + 1]
+    end
+    local world = scripted { token = token }
+    world.watch "b"
+    world.accept()
+    local function ask_for_tokens(times)
+      for _ = 1, times do
+        world.say '{"actor":"a/b","view":1}'
+        world.pass(1)
+      end
+    end
+    ask_for_tokens(6)
+    world.watch "c"
+    world.pass(0)
+    world.take()
+    settled = last
+    ask_for_tokens(3)
+    local is_reopened = false
+    for _, sent in ipairs(world.take()) do is_reopened = is_reopened or sent.unwatch == "a/c" end
+    same(true, is_reopened)
+  end
+end
+
 tests["keeps its watches if an unknown claim is the time"] = function()
   local time, real_time = 1800000000, os.time
   local function token() -- {"sub":"ann","t":180000000N}

@@ -149,6 +149,19 @@ for (const transport of ["http", "socket"]) {
     }
   });
 
+  check("reopens a store that was refused while a claim kept changing", async ({ client, notes, claims }) => {
+    const { subscribe, getSnapshot } = client.org("north").view.live(), orgs = ["south", "north"];
+    let answers = 0, settled;
+    Object.defineProperty(claims, "org", { get: () => settled ?? orgs[answers++] ?? `other ${answers}` });
+    for (let i = 0; i < 3; i++) await notes.who();
+    subscribe(() => {});
+    await until(() => getSnapshot().error?.status === 403);
+    settled = "north"; // the last value that counted as a change
+    for (let i = 0; i < 2; i++) await notes.who();
+    assert.notEqual(getSnapshot().status, "error");
+    await until(() => getSnapshot().status === "ready");
+  });
+
   check("works with a claim that differs in every token", async ({ notes, claims }) => {
     Object.defineProperty(claims, "random", { get: Math.random, enumerable: true });
     const [seen] = record(notes.view.live());
