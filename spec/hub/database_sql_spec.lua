@@ -150,6 +150,16 @@ describe("the schema phub", function()
     end)
   end)
 
+  it("lets a claim take a row that 0.8.0 has left to a session that no longer exists", function()
+    local b = database_session.open(db)
+    a:start "x"
+    assert.equal(BUSY, b:write { CLAIM, "x" })
+    assert.equal(DONE, a:write { RELEASE, "x" })
+    assert.same({ DONE, DONE }, { a:write({ CLOSE, n = a.id, m = -1 }, { CLAIM, "x" }) })
+    assert.equal(tostring(a.id), server:sql "select owner from phub.child")
+    assert.equal(DONE, b:write { CLAIM, "x" })
+  end)
+
   it("skips a locked row with its records and fields", function()
     a:start "x"
     a:start "y"

@@ -330,6 +330,28 @@ static void a_lookup_leaves_a_row_that_is_being_started(void **state) {
   assert_int_equal(owner, session_of(CALLER));
 }
 
+static void ignore_result(ph_hub *h, ph_query *q, int result) {
+  (void)h, (void)q, (void)result;
+}
+
+/* A claim that is retried during a leave may be queued on either side of the close. */
+static void no_claim_gives_a_row_to_a_session_that_its_batch_has_closed(void **state) {
+  (void)state;
+  create_sleeper();
+  for (int node = ARBITER; node <= CALLER; node++) {
+    ph_hub *h = w.s->n[node].hub;
+    int64_t closed = session_of(node);
+    ph_query claim = {.op = {.kind = PH_DB_CLAIM, .id = child_id()}, .done = ignore_result};
+    h->session->close =
+        (ph_query){.op = {.kind = PH_DB_CLOSE, .n = closed, .m = -1}, .done = ignore_result};
+    ph_hub_query(h, node == ARBITER ? &claim : &h->session->close);
+    ph_hub_query(h, node == ARBITER ? &h->session->close : &claim);
+    hs_ms(w.s, 500);
+    ph_hub_query_cancel(h, &claim);
+    assert_int_not_equal(child_row().z, closed);
+  }
+}
+
 static void a_reservation_ends_with_its_session(void **state) {
   (void)state;
   hs_call c;
@@ -438,6 +460,7 @@ int main(void) {
       TEST(a_sleeper_keeps_its_timer_if_its_claim_is_not_used),
       TEST(a_lookup_claims_no_row_that_a_handle_holds),
       TEST(a_lookup_leaves_a_row_that_is_being_started),
+      TEST(no_claim_gives_a_row_to_a_session_that_its_batch_has_closed),
       TEST(a_reservation_ends_with_its_session),
       TEST(no_write_is_lost_whenever_the_session_closes),
       TEST(a_claim_without_a_load_reads_its_row_afterwards),
