@@ -21,7 +21,12 @@ describe("the console's page", function()
     end, MS)
   end
 
-  local function click(text) eventually(function() return pcall(page.click, page, text) end, MS) end
+  local function click(text)
+    eventually(function()
+      local has_clicked, problem = pcall(page.click, page, text)
+      return has_clicked, has_clicked or ("%s, in: %s"):format(problem, page:run "return document.body.innerText")
+    end, MS)
+  end
 
   local function fill(selector, text)
     page.elements = {}
