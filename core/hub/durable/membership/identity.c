@@ -171,18 +171,34 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
   return 0;
 }
 
+typedef struct listed_peer {
+  uint64_t id, flags;
+  const char *name;
+  size_t n;
+} listed_peer;
+
+static int read_listed(ph_reader *r, listed_peer *x) {
+  if (ph_r_uint(r, &x->id) || !x->id) return PH_EMALFORMED;
+  return ph_r_str(r, &x->name, &x->n, PH_MAX_NAME) || ph_r_uint(r, &x->flags) ? PH_EMALFORMED : 0;
+}
+
 int ph__r_peers(ph_hub *h, ph_reader *r) {
   uint32_t fields;
   int err = ph_r_array(r, &fields) || fields % 3 ? PH_EMALFORMED : 0;
   for (; !err && fields > 0; fields -= 3) {
-    uint64_t id, flags;
-    const char *name;
-    size_t n;
-    if (ph_r_uint(r, &id) || !id || ph_r_str(r, &name, &n, PH_MAX_NAME) || ph_r_uint(r, &flags))
-      return PH_EMALFORMED;
-    if (!ph__observes(h)) err = learn_peer(h, id, name, n, flags);
+    listed_peer x;
+    if (read_listed(r, &x)) return PH_EMALFORMED;
+    if (!ph__observes(h)) err = learn_peer(h, x.id, x.name, x.n, x.flags);
   }
   return err;
+}
+
+bool ph__lists_known_peer(const ph_hub *h, ph_reader peers, const char *name) {
+  uint32_t fields;
+  if (ph_r_array(&peers, &fields)) return false;
+  for (listed_peer x; fields >= 3 && !read_listed(&peers, &x); fields -= 3)
+    if (ph__peer(h, x.id) && ph_same(x.name, x.n, name, strlen(name))) return true;
+  return false;
 }
 
 /* ---- A storage that has lost claims or promises: see store/damage.h */

@@ -71,12 +71,22 @@ void ph__restore_learn(ph_hub *h, const ph_status *member) {
   if (member->flags & PH_IS_FROM_BACKUP && !is_pending(h)) ph__restore_enter(h, PH_RESTORE_DONE);
 }
 
-/* A storage that was a peer before the founding is a founder, even if it has missed that moment. */
-bool ph__restore_conflicts(const ph_hub *h, const ph_status *mine, const ph_status *theirs) {
+/* A storage that was a peer before the founding is a founder, even if it has missed that moment.
+ * Damage may also undo the founding, and then gives the storage a new id. Both sides still list its
+ * former id, which a directory that was restored again does not know. */
+static bool is_founder(const ph_hub *h, const ph_member *m, const ph_status *theirs,
+                       ph_reader peers) {
+  if (ph__peer(h, theirs->id)) return true;
+  const ph_member *entrant = theirs->roster ? &h->self : m;
+  return ph__lists_known_peer(h, peers, entrant->node->name);
+}
+
+bool ph__restore_conflicts(const ph_hub *h, const ph_member *m, const ph_status *mine,
+                           const ph_status *theirs, ph_reader peers) {
   uint64_t either = mine->flags | theirs->flags, both = mine->flags & theirs->flags;
   if (origin_of(mine) && origin_of(mine) == origin_of(theirs)) {
     if (mine->roster && theirs->roster) return both & PH_IS_USED;
-    return either & PH_IS_USED && !ph__peer(h, theirs->id) && !PH_BROKEN(RESTORE_FOUNDERS);
+    return either & PH_IS_USED && !is_founder(h, m, theirs, peers) && !PH_BROKEN(RESTORE_FOUNDERS);
   }
   if (either & PH_RESTORE_IS_PENDING) return !PH_BROKEN(RESTORE_APART);
   const ph_status *younger = mine->founded > theirs->founded ? mine : theirs;
