@@ -1,3 +1,4 @@
+-- extra: needs Python
 -- `phub shell` and the other tools that look into a node, with real processes, signals and a terminal.
 local json = require "dkjson"
 local eventually = require "spec.support.eventually"

@@ -1,3 +1,4 @@
+-- extra: needs Python
 -- skip: thread valgrind (real nodes)
 -- `phub forget` in a terminal.
 local json = require "phub.json"
