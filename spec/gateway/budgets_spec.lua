@@ -226,6 +226,26 @@ describe("users cannot use up", function()
   end)
 end)
 
+describe("a user's turn", function()
+  it("goes on from one request to the next, although the user holds nothing in between", function()
+    local cluster <close> = testing.cluster { nodes = 1 }
+    local order = cluster[1]:run(function()
+      local process = require "phub.process"
+      local turns = require "phub.gateway.limits.turns"
+      local budgets = require "phub.gateway.limits.budgets".new(nil, 128)
+      local steps = {}
+      process.spawn(function() steps[#steps + 1] = "other" end)
+      for _ = 1, 4 do
+        local lease <close> = budgets:lease "ann"
+        turns.spend(lease.account, 3)
+        steps[#steps + 1] = "ann"
+      end
+      return steps
+    end)
+    assert.same({ "ann", "ann", "other", "ann", "ann" }, order)
+  end)
+end)
+
 -- The large requests arrive while the node is stopped, and the small ones are pipelined. Times are the node's CPU time, so
 -- the result does not depend on how this machine schedules the client.
 describe("a small call waits for only a few of another user's", function()

@@ -45,6 +45,7 @@ local schema = require "phub.internal.schema"
 ---@field is_stopping? boolean  for admission.lua
 ---@field package max_calls integer
 ---@field package accounts table<any, phub.gateway.account>
+---@field package unfinished_turns table<integer, number>  the ms that ended accounts had spent of their turns, by slot
 local Budgets = { RULES = {} }
 Budgets.__index = Budgets
 
@@ -81,6 +82,7 @@ for name in pairs(DEFAULTS) do Budgets.RULES[name] = schema.integer(1, 1 << 50) 
 local FURTHER_RESOURCES = { "key_bytes", "streams", "watches", "unsent_bytes" }
 local MAX_CALL_BYTES, MAX_WATCHED = 256 << 20, 100000
 local WATCH_BYTES = 4096
+local TURN_SLOTS = 1024 -- accounts are hashed to them. A collision costs a user at most one short pause
 local BACKENDS = {}
 local SEED = core.once_random()
 
@@ -153,6 +155,15 @@ function Account:check(resource, amount)
   elseif resource == "watches" then
     return check_limit(self, "on watched actors", MAX_WATCHED, metrics.watched_actors, self.watches, amount)
   end
+end
+
+--- Ends an account without leases. Its turn goes on in the user's next account. Otherwise each request that never waits,
+--- such as one with an invalid body, would begin a new turn.
+---@param account phub.gateway.account
+local function end_account(account)
+  local all = account.budgets
+  all.accounts[account.id] = nil
+  all.unfinished_turns[account.number % TURN_SLOTS] = account.spent
 end
 
 -- ---- leases --------------------------------------------------------------------------------------
@@ -258,7 +269,7 @@ function Lease:close()
     end
   end
   account.leases = account.leases - 1
-  if account.leases == 0 and not account.is_backend then all.accounts[account.id] = nil end
+  if account.leases == 0 and not account.is_backend then end_account(account) end
   if bytes >= reclaim.MIN_ITEM then reclaim.note(bytes) end
 end
 Lease.__close = Lease.close
@@ -269,7 +280,9 @@ Lease.__close = Lease.close
 ---@param max_calls integer
 ---@return phub.gateway.budgets
 function Budgets.new(given, max_calls)
-  local self = { budget = {}, max_calls = max_calls, accounts = {}, unanswered = {}, waiting = {}, flows = {} }
+  local self = {
+    budget = {}, max_calls = max_calls, accounts = {}, unfinished_turns = {}, unanswered = {}, waiting = {}, flows = {},
+  }
   for name, default in pairs(DEFAULTS) do
     self.budget[name] = given and given[name] or default
     self[name] = 0
@@ -281,10 +294,11 @@ end
 ---@param id string|table
 ---@return phub.gateway.account
 local function new_account(budgets, id)
+  local number = core.fingerprint(tostring(id), type(id) == "string" and SEED or ~SEED)
   return setmetatable({
-    budgets = budgets, id = id, is_backend = id == BACKENDS, leases = 0, unanswered = {}, turn = 0, spent = 0,
+    budgets = budgets, id = id, number = number, is_backend = id == BACKENDS, leases = 0, unanswered = {},
+    turn = 0, spent = budgets.unfinished_turns[number % TURN_SLOTS] or 0,
     calls = 0, call_bytes = 0, key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0,
-    number = core.fingerprint(tostring(id), type(id) == "string" and SEED or ~SEED),
   }, Account)
 end
 
