@@ -196,8 +196,10 @@ int ph__r_peers(ph_hub *h, ph_reader *r) {
 bool ph__lists_known_peer(const ph_hub *h, ph_reader peers, const char *name) {
   uint32_t fields;
   if (ph_r_array(&peers, &fields)) return false;
-  for (listed_peer x; fields >= 3 && !read_listed(&peers, &x); fields -= 3)
-    if (ph__peer(h, x.id) && ph_same(x.name, x.n, name, strlen(name))) return true;
+  for (listed_peer x; fields >= 3 && !read_listed(&peers, &x); fields -= 3) {
+    const ph_peer *p = ph__peer(h, x.id);
+    if (p && p != h->durable.peers.self && ph_same(x.name, x.n, name, strlen(name))) return true;
+  }
   return false;
 }
 

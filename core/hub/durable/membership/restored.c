@@ -72,8 +72,11 @@ void ph__restore_learn(ph_hub *h, const ph_status *member) {
 }
 
 /* A storage that was a peer before the founding is a founder, even if it has missed that moment.
- * Damage may also undo the founding, and then gives the storage a new id. Both sides still list its
- * former id, which a directory that was restored again does not know. */
+ * A founder that has lost the founding with its log takes a new id. Both sides still list its
+ * former id, which a directory that was restored again does not know.
+ *
+ * A node's current id in the other's list is no evidence. That node may be a copy from before the
+ * first start, or a late founder that has crashed before it stored its entry. */
 static bool is_founder(const ph_hub *h, const ph_member *m, const ph_status *theirs,
                        ph_reader peers) {
   if (ph__peer(h, theirs->id)) return true;

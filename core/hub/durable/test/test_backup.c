@@ -445,6 +445,26 @@ static void nodes_that_are_restored_again_refuse_their_cluster(void **state) {
   sc_free(s);
 }
 
+/* The copy has the id of a voter, but none of its promises, and nothing tells it of that loss. */
+static void a_copy_from_before_the_first_start_is_refused(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_TWO_OF_THREE);
+  restore(s, "012", IDENTITY);
+  hs_node copy = {.s = s->w};
+  hs_disk_copy(&copy.disk, &s->w->n[0].disk);
+  sc_restart(s, "012");
+  assert_all_read(s, SAVED);
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  hs_ms(s->w, 1000);
+  sc_crash(s, "0");
+  hs_disk_copy(&s->w->n[0].disk, &copy.disk);
+  hs_disk_wipe(&copy.disk);
+  sc_restart(s, "0");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(wait_of(s, 0), PH_RESTORE_IS_REFUSED);
+  sc_free(s);
+}
+
 static void empty_nodes_wait_for_the_founders(void **state) {
   (void)state;
   sc *s = backed_up(SC_TWO_OF_THREE);
@@ -566,6 +586,32 @@ static void a_late_founder_joins_without_its_states(void **state) {
     assert_all_read(s, SAVED + 1);
     sc_free(s);
   }
+}
+
+static bool has_entered(hs *w, void *arg) {
+  (void)arg;
+  return w->n[2].hub->durable.cluster.id == w->n[0].hub->durable.cluster.id;
+}
+
+/* The cluster knows the id of node 2, whose disk has nothing of its entry. */
+static void a_late_founder_that_crashes_at_its_entry_still_discards_its_states(void **state) {
+  (void)state;
+  sc *s = founded_without_node_2();
+  hs_disk *disk = &s->w->n[2].disk;
+  disk->least_ms = 1000;
+  start_as_three(s, "2");
+  assert_true(hs_until(s->w, has_entered, NULL, SC_PATIENCE_MS));
+  hs_ms(s->w, 500);
+  disk->fails = PH_ESTORAGE; /* the write under way is lost */
+  sc_crash(s, "2");
+  disk->fails = 0;
+  disk->least_ms = 0;
+  start_as_three(s, "2");
+  assert_false(has_entered(s->w, NULL));
+  assert_true(hs_until(s->w, has_entered, NULL, SC_PATIENCE_MS));
+  assert_true(has_no_imports(s->w, NULL));
+  assert_all_read(s, SAVED + 1);
+  sc_free(s);
 }
 
 static void a_cluster_that_was_complete_admits_no_late_founder(void **state) {
@@ -801,12 +847,14 @@ int main(void) {
       cmocka_unit_test(a_restored_node_changes_nothing_in_a_working_cluster),
       cmocka_unit_test(directories_of_different_files_refuse_each_other),
       cmocka_unit_test(nodes_that_are_restored_again_refuse_their_cluster),
+      cmocka_unit_test(a_copy_from_before_the_first_start_is_refused),
       cmocka_unit_test(empty_nodes_wait_for_the_founders),
       cmocka_unit_test(a_single_founder_admits_empty_nodes),
       cmocka_unit_test(a_restored_cluster_refuses_the_original),
       cmocka_unit_test(a_restore_into_running_nodes_refuses_a_survivor_too),
       cmocka_unit_test(founders_may_start_late_and_crash_at_the_founding),
       cmocka_unit_test(a_late_founder_joins_without_its_states),
+      cmocka_unit_test(a_late_founder_that_crashes_at_its_entry_still_discards_its_states),
       cmocka_unit_test(a_cluster_that_was_complete_admits_no_late_founder),
       cmocka_unit_test(a_survivor_without_a_quorum_admits_no_late_founder),
       cmocka_unit_test(a_late_founder_needs_the_same_file),
