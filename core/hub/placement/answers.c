@@ -90,10 +90,17 @@ static void keep(ph_hub *h, const ph_ask *ask, uint64_t took) {
 
 /* ---- Which nodes have it already */
 
+/* An instance that passes its state to another instance does not give up its place by that. */
+static bool merges_here(const ph_hub *h, const ph_fact *f) {
+  const ph_move *m = f->owner == &h->self && f->row->child ? ph__move_of(f->row->child) : NULL;
+  return m && ph__is_merge(m);
+}
+
 /* Another start's instance is about to end. */
 static bool holds(const ph_hub *h, const ph_fact *f) {
   const ph_intent *in = f->row->live;
-  bool ends = f->state == PH_FACT_STOPPING || (in && !ph_number_eq(f->num, in->num));
+  bool goes = f->state == PH_FACT_STOPPING && !merges_here(h, f);
+  bool ends = goes || (in && !ph_number_eq(f->num, in->num));
   return !ends && ph__takes_children(h, f->owner);
 }
 
