@@ -114,7 +114,7 @@ void ph__once_note_failed_start(ph_child *c) {
   if (ph_child_read(c, &value) || !value) return;
   ph_write w = {.changes = {record, sizeof record}, .restores = true};
   ph__keyed_split(value, &w.state, &(ph_key){0});
-  if (s->handle.backend->write(&s->handle, &w) == 0) s->handle.backend->hurry(&s->handle);
+  if (ph__saver_write(s, &w) == 0) s->handle.backend->hurry(&s->handle);
   ph_bytes_unref(c->hub->env, value);
 }
 
