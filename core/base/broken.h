@@ -261,6 +261,10 @@
     "a finished job runs again") \
   X(END_WITHOUT_ROW, "the next instance runs beside one that waits for its row, and may end", \
     "a finished job runs again") \
+  X(SAVER_OVERLAPS, "a hot move goes on although the child has begun to save", \
+    "a finished job runs again") \
+  X(REPLACED_CLAIM, "an instance that a hot move has replaced claims the register", \
+    "a finished job runs again") \
   X(DEFERRED_ROW, "a child that defers its start to another holder keeps its row", \
     "a child does not start") \
   X(ARRIVAL_ASKS, "an arriving instance does not notice that its child has begun anew", \

@@ -10,6 +10,7 @@ local function setup(migration, options)
   local server = { events = {} }
   function server.start()
     if server.refuses then return nil, "not now" end
+    if server.start_ms then process.sleep(server.start_ms) end
     if server.hangs_once then
       server.hangs_once = false
       process.sleep(1000000)
@@ -126,6 +127,28 @@ describe("a move that has failed", function()
     end)
     assert.equal("final", saved)
   end)
+end)
+
+describe("a hot move", function()
+  for _, handover in ipairs { true, false } do
+    it(("becomes a cold one if the child begins to save (handover = %s)"):format(handover), function()
+      local cluster <close> = new_cluster(2, "hot_swap", { handover = handover })
+      cluster[1]:run(function() package.loaded.server.start_here() end)
+      cluster[2]:run(set, "start_ms", 1000)
+      cluster[1]:run(function()
+        local server = package.loaded.server
+        assert(server.ask("end_slowly", 500))
+        phub.process.spawn(phub.drain, "h")
+        phub.process.sleep(100)
+        assert(server.ask "save")
+      end)
+      local saved = cluster[2]:run(function()
+        while not (select(2, phub.child_lookup("h", "c")) or {})[phub.node.self()] do phub.process.sleep(10) end
+        return package.loaded.server.ask "saved"
+      end)
+      assert.equal("final", saved)
+    end)
+  end
 end)
 
 describe("an instance that is being replaced", function()

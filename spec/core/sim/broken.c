@@ -29,6 +29,7 @@
 #define ROLLBACK "core/hub/requests/test/test_rollback"
 #define NO_PLACE "core/hub/placement/test/test_no_place"
 #define ENDING   "core/hub/children/test/test_ending"
+#define PAIRS    "core/hub/children/test/test_pairs"
 #define EARLY    "core/hub/durable/test/test_early"
 #define WIRE     "core/hub/registry/test/test_wire"
 #define BALANCER "core/hub/strategies/test/test_balancer"
@@ -95,6 +96,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_END_ON_DEPARTURE] =
         TEST(ENDING, a_child_that_holds_its_row_ends_although_its_next_instance_runs),
     [PH_BREAK_END_WITHOUT_ROW] = TEST(ENDING, a_child_that_moves_on_before_it_holds_its_row_ends),
+    [PH_BREAK_SAVER_OVERLAPS] = TEST(PAIRS, a_child_that_crashes_after_its_first_save_has_ended),
+    [PH_BREAK_REPLACED_CLAIM] = TEST(PAIRS, a_replaced_instance_claims_no_register),
     [PH_BREAK_DEFERRED_ROW] = TEST(ENDING, a_crashed_child_releases_its_row_to_a_waiting_holder),
     [PH_BREAK_ARRIVAL_ASKS] = TEST(ENDING, an_arrival_ends_if_its_child_crashes_and_begins_anew),
     [PH_BREAK_SECOND_CLAIM] = TEST(EARLY, a_lookup_claims_no_row_that_a_handle_holds),

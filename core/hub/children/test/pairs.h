@@ -52,7 +52,9 @@ typedef struct pairs_instance {
   hs_kid *kid;           /* NULL after its exit */
   uint64_t signalled_at; /* when it has read the hub's exit signal, ns; 0: it has not */
   bool has_served;       /* it has been the child's instance, with the child's state */
+  bool has_handed_over;  /* its state is captured, and it has not resumed since */
   bool is_fenced;
+  bool excludes_next;      /* it uses the register, so no other instance may take over beside it */
   bool predates_save;      /* it belongs to a hot move that has begun before the first save */
   const char *coming_exit; /* the reason with which its running callback will exit; NULL: none */
 } pairs_instance;

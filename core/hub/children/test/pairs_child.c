@@ -49,9 +49,18 @@ void pairs_begin_save(pairs_history *y, pairs_instance *x) {
   set_busy(x->kid, true);
 }
 
+/* An instance that has handed over keeps its row in a database, and the next one waits for that. */
+static bool keeps_row_after_handover(const pairs_history *y, const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  bool has_handed_over = m && (m->step == PH_AWAITS_PREPARED || m->step == PH_AWAITS_TAKEN);
+  return y->s->database && (has_handed_over || c->state == PH_CH_STOPPING);
+}
+
 static void advance_save(pairs_history *y, hs_kid *k) {
   ph_child *c = ph_child_of(k->proc);
   int err = ph_child_saved(c, NO_WAITER, NULL);
+  bool is_accepted = !err || err == PH_EAGAIN;
+  if (is_accepted && !keeps_row_after_handover(y, c)) instance_of(y, k)->excludes_next = true;
   if (err == PH_EAGAIN) return;
   if (!err && y->save.step == PAIRS_OPENS) {
     assert_int_equal(ph_child_save(c, NO_WAITER, &SAVED_VALUE, 1), 0);
@@ -75,15 +84,24 @@ bool pairs_has_saved_value(pairs_history *y, ph_child *c) {
   return !err && value && value->data[0] == SAVED_VALUE;
 }
 
+static void check_takeover(pairs_history *y) {
+  if (y->has_finished || y->stop.done) pairs_fail(y, "a child runs again after its end");
+  for (uint64_t i = 1; i <= y->s->kids; i++)
+    if (y->instances[i].kid && y->instances[i].excludes_next)
+      pairs_fail(y, "an instance takes over beside one that saves");
+}
+
 void pairs_poll_child(pairs_history *y) {
   for (uint64_t i = 1; i <= y->s->kids; i++) {
     pairs_instance *x = &y->instances[i];
     const ph_child *c = x->kid ? ph_child_of(x->kid->proc) : NULL;
     if (!c) continue;
     bool serves = c->state == PH_CH_RUNNING || c->state == PH_CH_HOLDING;
-    bool has_ended = y->has_finished || y->stop.done;
-    if (serves && !x->has_served && has_ended) pairs_fail(y, "a child runs again after its end");
+    if (serves && !x->has_served) check_takeover(y);
     x->has_served |= serves;
+    const ph_move *m = ph__move_of(c);
+    if (m && ph__is_outgoing(m) && m->state) x->has_handed_over = true;
+    if (serves) x->has_handed_over = false;
     x->is_fenced |= ph__is_fenced(c);
     if (is_saving(y, x->kid)) advance_save(y, x->kid);
   }
@@ -101,7 +119,7 @@ static hs_slow_start plan_start(void *ctx, hs_node *n) {
   return start;
 }
 
-/* A try of a hot move that has begun before the first save cannot be made cold any more. */
+/* A try of a hot move that has begun before the first save may still start its instance. */
 static void check_overlap(pairs_history *y, const hs_kid *k) {
   const ph_move *m = ph__move_of(pairs_child_on(y, k->n->host));
   instance_of(y, k)->predates_save = m && y->save.earlier_try && m->number == y->save.earlier_try;

@@ -44,7 +44,7 @@ static void exit_with(pairs_history *y, pairs_instance *x, const char *why) {
   bool is_clean = strcmp(why, "normal") == 0;
   bool is_final =
       k->restart == PH_RESTART_TEMPORARY || (k->restart == PH_RESTART_TRANSIENT && is_clean);
-  bool speaks_for_child = x->has_served && !x->signalled_at;
+  bool speaks_for_child = x->has_served && !x->signalled_at && !x->has_handed_over;
   bool may_be_superseded = k->proc->held || y->save.instance > k->serial;
   if (speaks_for_child && is_final) expect(y, may_be_superseded ? PAIRS_MAY_END : PAIRS_ENDS);
   if (speaks_for_child && is_final && !may_be_superseded) y->has_finished = true;
@@ -116,11 +116,21 @@ static bool release(pairs_history *y) {
   return set_stay(y, false);
 }
 
-static bool save_first(pairs_history *y) {
-  pairs_instance *x = acting_instance(y);
+static bool save_in(pairs_history *y, pairs_instance *x) {
   if (!x || pairs_is_durable(y) || y->save.step != PAIRS_UNSAVED) return false;
   pairs_begin_save(y, x);
   return true;
+}
+
+static bool save_first(pairs_history *y) {
+  return save_in(y, acting_instance(y));
+}
+
+/* A hold does not interrupt a running callback, or a process that is no server. */
+static bool save_while_held(pairs_history *y) {
+  pairs_instance *x = oldest_instance(y);
+  bool is_held = x && x->has_served && x->kid->proc->held;
+  return is_held && !x->coming_exit && save_in(y, x);
 }
 
 /* ---- Restarts, which are repeated until the holder accepts them, as restart_child does */
@@ -264,6 +274,7 @@ const pairs_event pairs_events[] = {
     {"stay", stay},
     {"release", release},
     {"first_save", save_first},
+    {"held_save", save_while_held},
     {"restart", restart},
     {"new_spec", give_new_spec},
     {"stop", stop},

@@ -215,7 +215,7 @@ pairs_result pairs_play(const pairs_plan *plan) {
     result.is_played = play_step(&y, plan->steps[i], &result);
   if (result.is_played) {
     result.points = run_points(&y, INT32_MAX);
-    judge(&y);
+    if (!y.failure[0]) judge(&y);
   }
   memcpy(result.failure, y.failure, sizeof result.failure);
 

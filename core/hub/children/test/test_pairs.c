@@ -7,6 +7,7 @@
 #include "pairs.h"
 
 enum { USUAL_SAMPLE = 5, MOST_FAILURES = 30 };
+enum { HOT_TEMPORARY = 34 }; /* a configuration */
 
 static const char *const STORAGE_NAMES[] = {"plain", "durable", "plain in a database",
                                             "durable in a database"};
@@ -50,8 +51,23 @@ static pairs_result play(const pairs_plan *plan) {
   return result;
 }
 
+static int event_named(const char *name) {
+  for (int i = 0; i < pairs_event_count; i++)
+    if (strcmp(pairs_events[i].name, name) == 0) return i;
+  fail_msg("there is no event '%s'", name);
+  return 0;
+}
+
+/* True unless WITH names an event that the pair lacks. */
+static bool is_wanted_pair(const pairs_plan *plan) {
+  if (!getenv("WITH")) return true;
+  int required = event_named(getenv("WITH"));
+  return plan->steps[0].event == required || plan->steps[1].event == required;
+}
+
 /* Plays the plan, and all that extend it to two events. */
 static void play_extensions(pairs_plan plan) {
+  if (plan.count == 2 && !is_wanted_pair(&plan)) return;
   pairs_result result = play(&plan);
   if (!result.is_played || result.failure[0] || plan.count == 2) return;
   pairs_step *step = &plan.steps[plan.count++];
@@ -59,27 +75,25 @@ static void play_extensions(pairs_plan plan) {
     for (step->event = 0; step->event < pairs_event_count; step->event++) play_extensions(plan);
 }
 
-/* Adds one event at a time, so that each point is drawn from those that the history has. */
+/* Adds one event at a time, so that each point is drawn from those that the history has.
+ * The history ends early if the event that WITH requires has nothing to act on. */
 static void play_sample(int config, int points, int events, te *random) {
+  const char *required = getenv("WITH");
+  int required_at = required ? (int)te_below(random, (uint64_t)events) : -1;
   pairs_plan plan = {.config = config};
   while (plan.count < events) {
-    plan.steps[plan.count++] =
-        (pairs_step){.event = (int)te_below(random, (uint64_t)pairs_event_count),
-                     .point = (int)te_below(random, (uint64_t)points + 1)};
+    bool is_required = plan.count == required_at;
+    pairs_step *step = &plan.steps[plan.count++];
+    step->event =
+        is_required ? event_named(required) : (int)te_below(random, (uint64_t)pairs_event_count);
+    step->point = (int)te_below(random, (uint64_t)points + 1);
     pairs_result result = play(&plan);
-    if (result.failure[0]) return;
+    if (result.failure[0] || (is_required && !result.is_played)) return;
     if (result.is_played)
       points = result.points;
     else
       plan.count--;
   }
-}
-
-static int event_named(const char *name) {
-  for (int i = 0; i < pairs_event_count; i++)
-    if (strcmp(pairs_events[i].name, name) == 0) return i;
-  fail_msg("there is no event '%s'", name);
-  return 0;
 }
 
 static void replay(const char *history) {
@@ -163,6 +177,39 @@ static void a_child_that_has_saved_moves_on_cold_before_its_claim(void **state) 
   conclude();
 }
 
+/* Plays the two events at all points, because a change of the code shifts the points. */
+static void play_everywhere(int config, const char *first, const char *second) {
+  int points = play(&(pairs_plan){.config = config}).points;
+  for (int point = 0; point <= points; point++) {
+    pairs_plan plan = {.config = config, .count = 1, .steps = {{event_named(first), point}}};
+    pairs_result result = play(&plan);
+    plan.count = 2;
+    for (int later = 0; result.is_played && later <= result.points; later++) {
+      plan.steps[1] = (pairs_step){event_named(second), later};
+      (void)play(&plan);
+    }
+  }
+}
+
+static void a_first_save_calls_a_hot_move_off(void **state) {
+  (void)state;
+  enum { HOT_HANDOVER_PERMANENT = 3 };
+  play_everywhere(HOT_HANDOVER_PERMANENT, "first_save", "finish");
+  conclude();
+}
+
+static void a_child_that_crashes_after_its_first_save_has_ended(void **state) {
+  (void)state;
+  play_everywhere(HOT_TEMPORARY, "first_save", "crash");
+  conclude();
+}
+
+static void a_replaced_instance_claims_no_register(void **state) {
+  (void)state;
+  play_everywhere(HOT_TEMPORARY, "held_save", "crash");
+  conclude();
+}
+
 static void the_given_history_keeps_the_rules(void **state) {
   (void)state;
   replay(getenv("HISTORY"));
@@ -174,7 +221,10 @@ int main(void) {
       cmocka_unit_test(sampled_histories_keep_the_rules),
       cmocka_unit_test(a_new_spec_waits_for_the_claim_of_a_moved_child),
       cmocka_unit_test(a_child_that_has_saved_moves_on_cold_before_its_claim),
-      cmocka_unit_test(a_first_save_does_not_outlast_a_hot_move)};
+      cmocka_unit_test(a_first_save_does_not_outlast_a_hot_move),
+      cmocka_unit_test(a_first_save_calls_a_hot_move_off),
+      cmocka_unit_test(a_child_that_crashes_after_its_first_save_has_ended),
+      cmocka_unit_test(a_replaced_instance_claims_no_register)};
   const struct CMUnitTest all[] = {cmocka_unit_test(all_pairs_of_one_configuration_keep_the_rules)};
   const struct CMUnitTest one[] = {cmocka_unit_test(the_given_history_keeps_the_rules)};
   signal(SIGABRT, name_aborted_history);
