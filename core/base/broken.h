@@ -282,6 +282,11 @@
     "a start fails while the children of its rollback still run") \
   X(REQUEST_ORDER, "a request may begin before an earlier one for its id", \
     "a child that was stopped and started again is gone") \
+  X(TOPIC_UNLISTED, "a relay collects from unlisted nodes", "messages arrive twice") \
+  X(TOPIC_RELAY_PEERS, "a relay lists only the target's peers", "messages are lost") \
+  X(TOPIC_LOST_MARK, "a relay drops nothing after a lost mark", "messages arrive twice") \
+  X(TOPIC_LOST_LIST, "a target drops nothing after a lost list", "messages arrive twice") \
+  X(TOPIC_LEAVERS, "a fed relay does not list nodes that have left", "messages arrive twice") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \
     "a start has no answer")
 /* clang-format on */

@@ -232,7 +232,10 @@ void ph__hear_turn(ph__peer *p) {
     return;
   }
   if (!p->asks && !p->acks) return;
-  if (p->asks) p->asked = ++p->ts->sessions;
+  if (p->asks) {
+    ph__transfers_note_session(p);
+    p->asked = ++p->ts->sessions;
+  }
   if (say_heard(p)) {
     ph__topics_retry(p->ts);
     return;
@@ -286,6 +289,7 @@ static void report_gap(ph_topics *ts, const ph_nodeent *node) {
 
 void ph_topics_up(ph_topics *ts, ph_nodeent *node) {
   if (!node->features) return; /* this node is hidden: see cluster/hidden.c */
+  node->has_left = false;
   if (!node->topics) node->topics = peer_new(ts, node);
   if (!node->topics) return;
   if (ts->may_be_cut_off) report_gap(ts, node);
@@ -299,6 +303,8 @@ void ph_topics_down(ph_topics *ts, const ph_nodeent *node, bool graceful, bool h
   if (!p) return;
   /* After a pause, this node may find that all others have ended since they last published. */
   if (!graceful && (!has_ended || !has_reachable_peer(ts))) ts->may_be_cut_off = true;
+  p->node->has_left = graceful;
+  if (graceful) ph__transfers_note_leave(p);
   ph__tell_end(p);
   p->forgets = true;
   ph__topics_kick(ts);

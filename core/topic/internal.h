@@ -174,6 +174,8 @@ bool ph__parse_message(const ph_topics *ts, const ph_msg *m, ph__parsed *out);
 void ph__moving_take(struct ph__moving *s, uint32_t from, ph_bytes *event, uint64_t missed);
 void ph__moving_left(struct ph__moving *s);
 void ph__transfers_free(ph_topics *ts);
+void ph__transfers_note_session(const ph__peer *p); /* before this node asks for a new one */
+void ph__transfers_note_leave(const ph__peer *p);
 int ph__hear_move(ph__peer *p, bool current_session, ph_reader *r) PH_MUST_CHECK;
 int ph__read_pid(ph_topics *ts, ph_reader *r, ph_pid *out) PH_MUST_CHECK;
 void ph__marks_turn(ph_topics *ts);

@@ -51,7 +51,7 @@ void ph__marks_free(ph_topics *ts) {
   for (request *r; (r = PH_POP(request, &ts->requests, list));) ph_free(ts->sys->env, r);
 }
 
-static void queue_request(ph_topics *ts, const ph__transfer_message *m) {
+void ph__marks_queue(ph_topics *ts, const ph__transfer_message *m) {
   request *r = ph_alloc(ts->sys->env, sizeof *r);
   if (!r) return;
   /* The other fields of m point into the frame, which is gone by the next turn. */
@@ -61,12 +61,58 @@ static void queue_request(ph_topics *ts, const ph__transfer_message *m) {
   ph__topics_kick(ts);
 }
 
+/* ---- Lists of publishers: a pid of each node but the sender's */
+
+int ph__list_send(const ph__transfer *x, ph__transfer_kind kind) {
+  ph_sys *s = x->ts->sys;
+  ph_buf list;
+  ph_buf_init(&list, s->env);
+  ph_w_array(&list,
+             (uint32_t)(x->publisher_count - (ph__publisher_state(x, PH_SELF) != PH__UNLISTED)));
+  for (size_t i = 0; i < x->publisher_count; i++)
+    if (x->publishers[i].node != PH_SELF) ph_w_id(s, &list, ph_pid_make(x->publishers[i].node, 1));
+  ph__transfer_message m = {.kind = kind,
+                            .relay = x->relay,
+                            .target = x->target,
+                            .count = x->publisher_count,
+                            .changes = x->changes,
+                            .value = ph_buf_at(&list),
+                            .len = ph_buf_size(&list)};
+  uint32_t to = ph_id_node(x->is_relay ? x->target : x->relay);
+  int err = list.oom ? PH_ENOMEM : ph__transfer_send(x->ts, to, &m);
+  ph_buf_deinit(&list);
+  return err;
+}
+
+static bool open_list(const ph__transfer_message *m, ph_reader *r, uint32_t *count) {
+  ph_reader_init(r, m->value, m->len);
+  return ph_r_array(r, count) == 0;
+}
+
+bool ph__has_list(const ph__transfer_message *m) {
+  ph_reader r;
+  uint32_t count;
+  return m->len && open_list(m, &r, &count);
+}
+
+bool ph__list_read(ph__transfer *x, const ph__transfer_message *m,
+                   bool (*add)(ph__transfer *x, uint32_t node)) {
+  ph_reader r;
+  uint32_t count;
+  if (!open_list(m, &r, &count)) return false;
+  for (ph_pid pid; count > 0; count--)
+    if (ph__read_pid(x->ts, &r, &pid) || !add(x, ph_id_node(pid))) return false;
+  return true;
+}
+
 /* ---- Messages */
 
 static void receive(ph_topics *ts, uint32_t from, const ph__transfer_message *m) {
   if (m->kind == PH__MOVE_REQUEST) {
-    if (ph_id_node(m->relay) == PH_SELF) ph__relay_request(ts, m);
-    queue_request(ts, m);
+    if (ph_id_node(m->relay) == PH_SELF)
+      ph__relay_request(ts, m);
+    else
+      ph__marks_queue(ts, m);
     return;
   }
   if (m->kind == PH__MOVE_MARK) ph__relay_mark(ts, from, m);
@@ -105,10 +151,16 @@ int ph__read_pid(ph_topics *ts, ph_reader *r, ph_pid *out) {
   return ph_id_from_ext(ts->sys, t.ext, t.ptr, t.len, out);
 }
 
+static void note_lost_mark(const ph__peer *p, ph_pid end) {
+  ph__transfer *x = ph__transfer_find(p->ts, end);
+  if (x && ph__is_awaited(ph__publisher_state(x, p->node->index)))
+    (void)ph__publisher_set(x, p->node->index, PH__RESUMED); /* it is listed: needs no memory */
+}
+
 int ph__hear_move(ph__peer *p, bool current_session, ph_reader *r) {
   ph__transfer_message m = {0};
   uint64_t kind;
-  if (ph_r_uint(r, &kind) || kind > PH__MOVE_END || ph__read_pid(p->ts, r, &m.relay) ||
+  if (ph_r_uint(r, &kind) || kind > PH__MOVE_PUBLISHERS || ph__read_pid(p->ts, r, &m.relay) ||
       ph__read_pid(p->ts, r, &m.target) || ph_r_uint(r, &m.count) || ph_r_uint(r, &m.changes) ||
       ph_r_bool(r, &m.complete) || ph_r_str(r, &m.name, &m.name_len, PH_MAX_TOPIC) ||
       ph_r_value(r, &m.value, &m.len))
@@ -117,6 +169,11 @@ int ph__hear_move(ph__peer *p, bool current_session, ph_reader *r) {
   ph_pid sender = m.kind == PH__MOVE_REQUEST ? m.target : m.relay;
   if (m.kind != PH__MOVE_MARK && ph_id_node(sender) != p->node->index) return PH_EMALFORMED;
   /* A mark vouches for the messages before it, and those of an earlier session were ignored. */
-  if (m.kind != PH__MOVE_MARK || current_session) receive(p->ts, p->node->index, &m);
+  if (m.kind != PH__MOVE_MARK || current_session) {
+    receive(p->ts, p->node->index, &m);
+  } else {
+    note_lost_mark(p, m.relay);
+    note_lost_mark(p, m.target);
+  }
   return 0;
 }

@@ -2,20 +2,34 @@
  *
  * 1. The source packs its subscriptions. A *relay* on its node takes a copy of its unread messages,
  *    and collects all that follow. The relay subscribes with a hidden pid and outlives the source.
- * 2. The target subscribes, discards what it has received, and sends REQUEST to every node.
- * 3. Each node, once it knows these subscriptions, puts a MARK into its message streams to both.
- *    What it published before the mark is the relay's to collect, the rest goes to the target.
- * 4. With all marks the relay sends its EVENTs and END. The target gets them first, and then what
+ * 2. The target subscribes, discards what it has received, and sends REQUEST to the relay, with the
+ *    nodes that it is connected to.
+ * 3. The relay adds the nodes that it is connected to, and replies with this list of PUBLISHERS.
+ * 4. The target sends REQUEST to each of them, as soon as it is connected to that node.
+ * 5. Each of them, once it knows these subscriptions, puts a MARK into its message streams to both.
+ * 6. With all marks the relay sends its EVENTs and END. The target gets them first, and then what
  *    has arrived for it meanwhile.
+ *
+ * The rule: the relay delivers what a listed node has published before its mark, and the target
+ * delivers everything else. So a node that connects after the first REQUEST, or restarts, is the
+ * target's alone. A node that leaves without a mark is the relay's alone. If a mark or the list is
+ * missing, each end drops the messages that the other one may have too, and the target reports a
+ * gap.
  *
  * A process that saves its state names its relay in each save, and the relay starts when it ends.
  *
  * A relay lives as long as the state that names it may be installed (ph_relay_owners). A target
  * that is not complete yet can *feed* other relays, which get what it gets, and end only after it:
  *
- * - A process moves on before step 4. Its target feeds its new relay.
+ * - A process moves on before step 6. Its target feeds its new relay.
  * - The state waits on another node, and the relay's node leaves. A target without a process feeds
  *   a new relay on the state's node, and the state then names that one.
+ *
+ * Such a relay delays its reply in step 3 until its feeder has ended, so that no mark overtakes an
+ * earlier one.
+ *
+ * A target of 0.8.0 sends no list, and asks all its peers at once. The relay then counts the marks.
+ * A relay of 0.8.0 sends no list either, and the target then asks the nodes of its own list.
  *
  * When the relay is gone or a step times out, the target gets a `topic_missed` with the count 1, as
  * the true number is unknown. Presence events do not move. */
@@ -25,19 +39,47 @@
 #include "topic/internal.h"
 
 /* Local nodes use the same messages without packing them. */
-typedef enum { PH__MOVE_REQUEST, PH__MOVE_MARK, PH__MOVE_EVENT, PH__MOVE_END } ph__transfer_kind;
+typedef enum {
+  PH__MOVE_REQUEST,
+  PH__MOVE_MARK,
+  PH__MOVE_EVENT,
+  PH__MOVE_END,
+  PH__MOVE_PUBLISHERS
+} ph__transfer_kind;
 
 typedef struct ph__transfer_message {
   ph__transfer_kind kind;
   ph_pid relay, target;
   /* REQUEST: the marks to expect. EVENT: missed messages, 0 with a value. END: the EVENTs sent. */
   uint64_t count;
-  uint64_t changes; /* REQUEST: the number of the change that completes the subscriptions */
-  bool complete;    /* END: the relay has had all marks */
-  const char *name; /* EVENT: the topic, and the published value */
-  const uint8_t *value;
+  uint64_t changes;     /* REQUEST: the number of the change that completes the subscriptions */
+  bool complete;        /* END: the relay has had all marks */
+  const char *name;     /* EVENT: the topic, and the published value */
+  const uint8_t *value; /* also the list in PUBLISHERS, and in the REQUEST to the relay */
   size_t name_len, len;
 } ph__transfer_message;
+
+/* What one end of a move knows of a publishing node. */
+typedef enum {
+  PH__UNLISTED,
+  PH__UNASKED, /* target: it has not sent the REQUEST. Relay: the target has not listed the node */
+  PH__ASKED,
+  PH__RESUMED, /* asked, and then a session has ended, with which the mark may be lost */
+  PH__MARKED,
+  PH__LEFT /* gracefully, and all its messages have arrived */
+} ph__mark_state;
+
+typedef struct ph__publisher {
+  uint32_t node;
+  ph__mark_state state;
+} ph__publisher;
+
+typedef enum {
+  PH__IDLE,      /* before step 2 */
+  PH__REQUESTED, /* before PUBLISHERS */
+  PH__LISTED,
+  PH__COUNTING /* relay: the target is of 0.8.0 */
+} ph__transfer_phase;
 
 /* One end of a move: the relay, or the target while it waits for the relay. */
 typedef struct ph__transfer {
@@ -53,13 +95,14 @@ typedef struct ph__transfer {
   ph_list fed;                 /* relay: in the feeder's list; target: the relays that it feeds */
   ph_list subscriptions;       /* ph__moving.list */
   ph_list held;                /* ph__held.list */
-  /* Nodes whose messages belong to the other end. The relay adds a node at its mark, and the target
-   * removes it. */
-  uint32_t *skipped;
-  size_t skipped_count;
-  uint64_t count; /* relay: the marks to expect, 0 until the REQUEST; target: the EVENTs received */
-  bool ended;     /* target: END has arrived */
-  bool uncertain; /* messages may be missing that nobody has counted */
+  ph__transfer_phase phase;
+  ph__publisher *publishers;
+  size_t publisher_count;
+  uint64_t changes;  /* of the REQUEST */
+  uint64_t deadline; /* target: for marks that are under way, ns */
+  uint64_t count;    /* relay: the marks to expect while it counts; target: the EVENTs received */
+  bool ended;        /* target: END has arrived */
+  bool uncertain;    /* messages may be missing that nobody has counted */
 } ph__transfer;
 
 typedef struct ph__moving { /* a subscription in a transfer */
@@ -77,21 +120,31 @@ typedef struct ph__held {
   ph__moving *subscription;
   ph_bytes *event; /* NULL: so many were missed: */
   uint64_t missed;
+  uint32_t from; /* the publishing node; PH_SELF also if that is unknown */
 } ph__held;
 
 /* transfer.c: what both ends share */
 ph__transfer *ph__transfer_new(ph_topics *ts, ph_pid key, void (*timeout)(ph_timer *), uint64_t ms);
-bool ph__transfer_skips(const ph__transfer *x, uint32_t node);
 ph__transfer *ph__transfer_find(const ph_topics *ts, ph_pid key);
-bool ph__transfer_add(ph__transfer *x, ph__own *o);       /* false: no memory */
-bool ph__transfer_skip(ph__transfer *x, uint32_t node);   /* false: no memory */
-void ph__transfer_unskip(ph__transfer *x, uint32_t node); /* harmless if it is not skipped */
-void ph__transfer_catch_up(ph__transfer *x); /* with deferred events, before `skipped` changes */
-void ph__transfer_hold(ph__moving *s, ph_bytes *event, uint64_t missed);
+bool ph__transfer_add(ph__transfer *x, ph__own *o); /* false: no memory */
+ph__mark_state ph__publisher_state(const ph__transfer *x, uint32_t node);
+bool ph__publisher_set(ph__transfer *x, uint32_t node, ph__mark_state state); /* false: no memory */
+size_t ph__publishers_in(const ph__transfer *x, ph__mark_state state);
+bool ph__is_awaited(ph__mark_state state);   /* the node is listed, and its mark is outstanding */
+void ph__transfer_catch_up(ph__transfer *x); /* with deferred events */
+void ph__transfer_hold(ph__moving *s, uint32_t from, ph_bytes *event, uint64_t missed);
+void ph__transfer_drop(ph__transfer *x, uint32_t from); /* the held messages of that node */
 void ph__transfer_free(ph__transfer *x); /* the hidden subscriptions of a relay end with it */
 
 /* marks.c: the messages, and the part that every node plays */
 int ph__transfer_send(ph_topics *ts, uint32_t node, const ph__transfer_message *m) PH_MUST_CHECK;
+void ph__marks_queue(ph_topics *ts, const ph__transfer_message *request); /* this node's marks */
+/* Sends a message of that kind with the publishers of x to the other end. */
+int ph__list_send(const ph__transfer *x, ph__transfer_kind kind) PH_MUST_CHECK;
+bool ph__has_list(const ph__transfer_message *m);
+/* Calls `add` for each node of the list. False: the list is malformed, or `add` has failed. */
+bool ph__list_read(ph__transfer *x, const ph__transfer_message *m,
+                   bool (*add)(ph__transfer *x, uint32_t node));
 
 /* packed.c: the subscriptions in a state */
 typedef struct ph__packed {
@@ -107,12 +160,17 @@ int ph__packed_next(ph__packed *from, const char **name, size_t *n,
                     ph_topic_options *options) PH_MUST_CHECK;
 
 /* relay.c */
-void ph__relay_check(ph__transfer *x); /* finishes and frees x if it has all its messages */
+void ph__relay_check(ph__transfer *x); /* takes the next step that is due, and may free x */
+bool ph__relay_is_complete(const ph__transfer *x);
+/* Lists a publisher of the feeder: UNASKED at its mark for the feeder or after a gap, or LEFT. */
+void ph__relay_include(ph__transfer *x, uint32_t node, ph__mark_state state);
 void ph__relay_request(ph_topics *ts, const ph__transfer_message *m);
 void ph__relay_mark(ph_topics *ts, uint32_t from, const ph__transfer_message *m);
 
 /* target.c */
 void ph__target_receive(ph_topics *ts, uint32_t from, const ph__transfer_message *m);
+void ph__target_ask(ph__transfer *x, uint32_t node); /* for its marks, if that is due */
+bool ph__target_is_complete(const ph__transfer *x);
 void ph__target_finish(ph__transfer *x); /* delivers what is held, and frees x */
 ph__transfer *ph__target_begin(ph_topics *ts, ph_pid target, ph_pid relay); /* NULL: no memory */
 bool ph__target_request(ph__transfer *x); /* false: the relay is unreachable, or no memory */

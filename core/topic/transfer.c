@@ -1,4 +1,5 @@
 /* What both ends of a move share: the subscriptions, and the messages that are held for them. */
+#include "base/broken.h"
 #include "topic/move.h"
 
 static bool has_key(const void *item, const void *key) {
@@ -59,7 +60,7 @@ void ph__transfer_free(ph__transfer *x) {
   ph_timer_stop(&ts->sys->timers, &x->timeout);
   ph_index_remove(&ts->transfer_index, ph_hash64(x->key), x);
   ph_list_remove(&x->all);
-  ph_free(env, x->skipped);
+  ph_free(env, x->publishers);
   ph_free(env, x);
 }
 
@@ -67,30 +68,70 @@ void ph__transfers_free(ph_topics *ts) {
   for (ph__transfer *x; (x = PH_FIRST(ph__transfer, &ts->transfers, all));) ph__transfer_free(x);
 }
 
-/* ---- Whose messages belong to the other end */
+/* ---- Publishers */
 
-static uint32_t *find_skipped(const ph__transfer *x, uint32_t node) {
-  for (size_t i = 0; i < x->skipped_count; i++)
-    if (x->skipped[i] == node) return &x->skipped[i];
+static ph__publisher *find_publisher(const ph__transfer *x, uint32_t node) {
+  for (size_t i = 0; i < x->publisher_count; i++)
+    if (x->publishers[i].node == node) return &x->publishers[i];
   return NULL;
 }
 
-bool ph__transfer_skips(const ph__transfer *x, uint32_t node) {
-  return find_skipped(x, node) != NULL;
+ph__mark_state ph__publisher_state(const ph__transfer *x, uint32_t node) {
+  const ph__publisher *p = find_publisher(x, node);
+  return p ? p->state : PH__UNLISTED;
 }
 
-bool ph__transfer_skip(ph__transfer *x, uint32_t node) {
-  if (find_skipped(x, node)) return true;
-  uint32_t *all = ph_realloc(x->ts->sys->env, x->skipped, (x->skipped_count + 1) * sizeof *all);
-  if (!all) return false;
-  all[x->skipped_count++] = node;
-  x->skipped = all;
+/* Deferred events have arrived under the former state, so they are taken first. */
+bool ph__publisher_set(ph__transfer *x, uint32_t node, ph__mark_state state) {
+  ph__publisher *p = find_publisher(x, node);
+  ph__transfer_catch_up(x);
+  if (!p) {
+    p = ph_realloc(x->ts->sys->env, x->publishers, (x->publisher_count + 1) * sizeof *p);
+    if (!p) return false;
+    x->publishers = p;
+    p += x->publisher_count++;
+  }
+  *p = (ph__publisher){node, state};
   return true;
 }
 
-void ph__transfer_unskip(ph__transfer *x, uint32_t node) {
-  uint32_t *at = find_skipped(x, node);
-  if (at) *at = x->skipped[--x->skipped_count];
+size_t ph__publishers_in(const ph__transfer *x, ph__mark_state state) {
+  size_t count = 0;
+  for (size_t i = 0; i < x->publisher_count; i++) count += x->publishers[i].state == state;
+  return count;
+}
+
+bool ph__is_awaited(ph__mark_state state) {
+  return state == PH__UNASKED || state == PH__ASKED || state == PH__RESUMED;
+}
+
+void ph__transfers_note_session(const ph__peer *p) {
+  uint32_t node = p->node->index;
+  bool is_resumed = p->asked || p->node->losses;
+  PH_EACH(ph__transfer, x, &p->ts->transfers, all) {
+    ph__publisher *publisher = find_publisher(x, node);
+    if (!publisher || !ph__is_awaited(publisher->state)) continue;
+    if (!x->is_relay && publisher->state == PH__UNASKED)
+      ph__target_ask(x, node);
+    else if (is_resumed)
+      publisher->state = PH__RESUMED;
+  }
+}
+
+/* A transfer that is complete now ends by its timer, because its end may free other transfers. */
+void ph__transfers_note_leave(const ph__peer *p) {
+  ph_sys *s = p->ts->sys;
+  uint32_t node = p->node->index;
+  bool has_broken_session = p->asked && (p->asks || p->forgets);
+  if (has_broken_session) return;
+  PH_EACH(ph__transfer, x, &p->ts->transfers, all) {
+    ph__mark_state state = ph__publisher_state(x, node);
+    bool may_be_listed = state == PH__UNLISTED && x->phase == PH__IDLE;
+    if (state != PH__UNASKED && state != PH__ASKED && !may_be_listed) continue;
+    if (!ph__publisher_set(x, node, PH__LEFT)) continue;
+    if (x->is_relay ? ph__relay_is_complete(x) : ph__target_is_complete(x))
+      (void)!ph_timer_start(&s->timers, &x->timeout, ph_now(s->env)); /* it is armed */
+  }
 }
 
 void ph__transfer_catch_up(ph__transfer *x) {
@@ -100,7 +141,7 @@ void ph__transfer_catch_up(ph__transfer *x) {
 
 /* ---- Held messages */
 
-void ph__transfer_hold(ph__moving *s, ph_bytes *event, uint64_t missed) {
+void ph__transfer_hold(ph__moving *s, uint32_t from, ph_bytes *event, uint64_t missed) {
   ph__transfer *x = s->transfer;
   bool room = !s->missed && s->held < s->own->limit && s->bytes < PH__UNREAD_BYTES;
   ph__held *h = room ? ph_alloc(x->ts->sys->env, sizeof *h) : NULL;
@@ -108,16 +149,38 @@ void ph__transfer_hold(ph__moving *s, ph_bytes *event, uint64_t missed) {
     s->missed += missed;
     return;
   }
-  *h = (ph__held){.subscription = s, .event = ph_bytes_ref(event), .missed = missed};
+  *h = (ph__held){.subscription = s, .event = ph_bytes_ref(event), .missed = missed, .from = from};
   ph_list_push(&x->held, &h->list);
   s->held++;
   s->bytes += event ? event->len : 0;
 }
 
+void ph__transfer_drop(ph__transfer *x, uint32_t from) {
+  const ph_env *env = x->ts->sys->env;
+  PH_EACH_SAFE(ph__held, h, &x->held, list) {
+    if (h->from != from) continue;
+    h->subscription->held--;
+    h->subscription->bytes -= h->event ? h->event->len : 0;
+    ph_list_remove(&h->list);
+    ph_bytes_unref(env, h->event);
+    ph_free(env, h);
+  }
+}
+
+/* The rule of move.h. The relay takes the notices of an unlisted node all the same: that node may
+ * have lost the relay's node, and know of no gap at the target's. */
+static bool is_responsible(const ph__transfer *x, uint32_t from, bool is_notice) {
+  ph__mark_state state = ph__publisher_state(x, from);
+  if (!x->is_relay) return !ph__is_awaited(state);
+  if (state != PH__UNLISTED) return state != PH__MARKED;
+  bool has_list = x->phase == PH__REQUESTED || x->phase == PH__LISTED;
+  return !has_list || is_notice || PH_BROKEN(TOPIC_UNLISTED);
+}
+
 void ph__moving_take(ph__moving *s, uint32_t from, ph_bytes *event, uint64_t missed) {
-  if (find_skipped(s->transfer, from)) return;
-  if (s->onward && find_skipped(s->onward->transfer, from)) return;
-  ph__transfer_hold(s, event, missed);
+  if (!is_responsible(s->transfer, from, !event)) return;
+  if (s->onward && !is_responsible(s->onward->transfer, from, !event)) return;
+  ph__transfer_hold(s, from, event, missed);
 }
 
 void ph__moving_left(ph__moving *s) {

@@ -16,7 +16,7 @@
 #include "proc/proc.h"
 #include "wire/proto.h"
 
-enum { RIG_NODES = 3, PROBE_LOG = 64 };
+enum { RIG_NODES = 5, PROBE_LOG = 64 };
 
 typedef struct rig_item { /* something on its way to a node */
   struct rig_item *next;

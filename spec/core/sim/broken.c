@@ -32,6 +32,7 @@
 #define PAIRS    "core/hub/children/test/test_pairs"
 #define EARLY    "core/hub/durable/test/test_early"
 #define WIRE     "core/hub/registry/test/test_wire"
+#define TOPICS   "core/topic/test/test_move"
 #define BALANCER "core/hub/strategies/test/test_balancer"
 
 /* clang-format off */
@@ -212,5 +213,12 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_TOMBSTONE] = TEST(ORDER, a_stop_of_an_earlier_view_ends_nothing),
     [PH_BREAK_ASK] = TEST(ROUTE, an_unknown_id_is_asked_of_its_arbiter),
     [PH_BREAK_FENCE] = TEST(MOVE, unread_messages_go_with_the_child),
+    [PH_BREAK_TOPIC_UNLISTED] = TEST(TOPICS, a_node_that_connects_after_the_request_is_heard_once),
+    [PH_BREAK_TOPIC_RELAY_PEERS] =
+        TEST(TOPICS, the_relay_waits_for_a_node_that_the_target_does_not_see_yet),
+    [PH_BREAK_TOPIC_LOST_MARK] = TEST(TOPICS, a_mark_that_is_lost_with_a_link_doubles_nothing),
+    [PH_BREAK_TOPIC_LOST_LIST] = TEST(TOPICS, a_list_that_is_lost_with_a_link_doubles_nothing),
+    [PH_BREAK_TOPIC_LEAVERS] =
+        TEST(TOPICS, a_node_that_has_come_and_left_is_heard_once_after_two_moves),
     [PH_BREAK_ROAMS] = TEST(BALANCER, a_newcomer_without_their_module_moves_no_children),
 };
