@@ -90,7 +90,8 @@ static void keep(ph_hub *h, const ph_ask *ask, uint64_t took) {
 
 /* ---- Which nodes have it already */
 
-/* An instance that passes its state to another instance does not give up its place by that. */
+/* True if the fact belongs to a local instance that is handing its state to another instance. The
+ * child may restart here afterwards, so this node still counts as a holder. */
 static bool merges_here(const ph_hub *h, const ph_fact *f) {
   const ph_move *m = f->owner == &h->self && f->row->child ? ph__move_of(f->row->child) : NULL;
   return m && ph__is_merge(m);
