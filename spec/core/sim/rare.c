@@ -36,6 +36,7 @@ static const char *const known[] = {
     "leases are resumed",
     "a majority resumes after an outage",
     "a slow second is replaced",
+    "a leaver claims without a vote",
     /* registry */
     "a start is learnt whose writer is not in view",
     SIM_MERGES,

@@ -49,6 +49,7 @@ bool ph__has_undrained_pair(const ph_hub *h) {
 /* Without a second, nothing is acknowledged while a second could be had. */
 bool ph__may_be_alone(const ph_hub *h) {
   if (ph__roster_size(h) > 1) return false;
+  if (ph__is_strict(h) && !h->durable.peers.self->voter) return false;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->phase == PH_INCLUDED && m->standing != PH_SEALED && !m->leaving && !ph__partitioned(m))
       return false;

@@ -164,6 +164,56 @@ static void a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes(void **st
   sc_free(s);
 }
 
+/* Node 0 begins to leave before the cluster is founded, so the voters are 1, 2 and 3. A plain child
+ * that ignores its stop keeps the node there. */
+static sc *with_leaver_outside_the_roster(sc_storage storage) {
+  sc *s = sc_new(4, SC_TWO_OF_THREE, storage);
+  char name[16];
+  int id = s->id;
+  do snprintf(name, sizeof name, "c%d", ++id);
+  while (hs_home(s->w, name, strlen(name), 0) != 0);
+  s->w->durable = false;
+  s->w->shutdown = "infinity";
+  hs_start_all(s->w, 0, id, 1, "deaf");
+  hs_leave(s->w, 0);
+  sc_ms(s, BRIEFLY_MS);
+  ph_hub_want_cluster(s->w->n[0].hub);
+  await_roster_of_three(s);
+  sc_ms(s, BRIEFLY_MS);
+  assert_false(durable_at(s->w, 0)->peers.self->voter);
+  return s;
+}
+
+static void a_leaver_outside_the_roster_commits_a_write(void **state) {
+  (void)state;
+  sc *s = with_leaver_outside_the_roster(SC_ALWAYS);
+  assert_non_null(sc_put(s, 0, 1, 1, SC_SILENCE_MS));
+  sc_crash(s, "0");
+  assert_int_equal(sc_get(s, 2, 3, SC_PATIENCE_MS), 1);
+  sc_free(s);
+}
+
+static void a_leaver_outside_the_roster_has_no_vote_for_its_own_claim(void **state) {
+  (void)state;
+  sc *s = with_leaver_outside_the_roster(SC_MEMORY);
+  sc_blackhole(s, "01|23");
+  assert_null(sc_put(s, 0, 1, 1, BRIEFLY_MS));
+  assert_int_equal(sc_get(s, 2, 3, BRIEFLY_MS), 0);
+  sc_free(s);
+}
+
+static void a_leaver_outside_the_roster_is_fenced_by_a_later_claim(void **state) {
+  (void)state;
+  sc *s = with_leaver_outside_the_roster(SC_MEMORY);
+  sc_handle *old = sc_put(s, 0, 1, 1, BRIEFLY_MS);
+  assert_non_null(old);
+  sc_blackhole(s, "0|23");
+  assert_int_equal(sc_get(s, 2, 3, BRIEFLY_MS), 1);
+  sc_write(old, 2);
+  assert_false(sc_commits(s, old, BRIEFLY_MS));
+  sc_free(s);
+}
+
 static void dead_peers_take_no_turns_in_the_comparison_of_tables(void **state) {
   (void)state;
   enum { DEAD_PEERS = 64, TICKS = 300 };
@@ -192,6 +242,9 @@ int main(void) {
       cmocka_unit_test(a_stopped_child_stays_deleted_after_its_tombstone_is_purged),
       cmocka_unit_test(a_leaving_node_waits_until_its_replicas_have_moved),
       cmocka_unit_test(a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes),
+      cmocka_unit_test(a_leaver_outside_the_roster_commits_a_write),
+      cmocka_unit_test(a_leaver_outside_the_roster_has_no_vote_for_its_own_claim),
+      cmocka_unit_test(a_leaver_outside_the_roster_is_fenced_by_a_later_claim),
       cmocka_unit_test(dead_peers_take_no_turns_in_the_comparison_of_tables),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
