@@ -93,6 +93,7 @@ void ph__deliver_event(ph__own *o, ph_bytes *event, uint64_t missed, ph_ref ref)
   bool is_below_limit = unread->count < o->limit && unread->bytes < o->byte_limit;
   bool room = is_below_limit || has_room_for_burst(o);
   if (o->untold && room) miss(o, 0);
+  if (o->untold) room = false; /* no message may overtake the notice */
   ph_msg *m = room && event ? ph_msg_shared(o->proc->sys, PH_C_INFO, event) : NULL;
   if (m) {
     m->ref = ref;

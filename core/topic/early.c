@@ -82,30 +82,37 @@ void ph__early_begin(ph__peer *p) {
   p->ts->newcomers++;
 }
 
-void ph__early_keep(ph_topics *ts, const char *name, size_t n, const void *value, size_t len) {
+static void drop_oldest(ph_topics *ts) {
+  early *e = PH_FIRST(early, &ts->early, list);
+  count_dropped(ts, (const char *)e->name->data, e->name->len, e->number);
+  early_free(ts, e);
+}
+
+/* False: no memory */
+static bool keep(ph_topics *ts, const char *name, size_t n, const void *value, size_t len) {
   const ph_env *env = ts->sys->env;
-  if (!ts->newcomers) return;
-  uint64_t number = ++ts->early_last;
   early *e = ph_zalloc(env, sizeof *e);
-  if (!e) {
-    count_dropped(ts, name, n, number);
-    return;
-  }
-  e->number = number;
+  if (!e) return false;
+  e->number = ts->early_last;
   e->name = ph_bytes_new(env, name, n);
   e->value = ph_bytes_new(env, value, len);
   ph_list_push(&ts->early, &e->list);
   ts->early_count++;
   if (e->value) ts->early_bytes += len;
-  if (!e->name || !e->value) {
-    count_dropped(ts, name, n, number);
-    early_free(ts, e);
+  if (e->name && e->value) return true;
+  early_free(ts, e);
+  return false;
+}
+
+void ph__early_keep(ph_topics *ts, const char *name, size_t n, const void *value, size_t len) {
+  if (!ts->newcomers) return;
+  ts->early_last++;
+  if (!keep(ts, name, n, value, len)) {
+    /* The count is sent ahead of the kept messages, so none of these may be older than the gap. */
+    while (ts->early_count) drop_oldest(ts);
+    count_dropped(ts, name, n, ts->early_last);
   }
-  while (ts->early_count > KEPT || ts->early_bytes > KEPT_BYTES) {
-    e = PH_FIRST(early, &ts->early, list);
-    count_dropped(ts, (const char *)e->name->data, e->name->len, e->number);
-    early_free(ts, e);
-  }
+  while (ts->early_count > KEPT || ts->early_bytes > KEPT_BYTES) drop_oldest(ts);
 }
 
 void ph__early_end(ph__peer *p) {

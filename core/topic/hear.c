@@ -182,7 +182,10 @@ static int on_heard(ph__peer *p, uint64_t session, ph_reader *r) {
 
 int ph_topics_frame(ph_topics *ts, ph_nodeent *node, uint64_t type, ph_reader *r) {
   uint64_t session;
-  if (!node->topics) ph_topics_up(ts, node); /* there was no memory for that */
+  if (!node->topics) { /* there was no memory for it, so no messages were kept for it either */
+    ph_topics_up(ts, node);
+    if (node->topics) node->topics->uncounted = true;
+  }
   ph__peer *p = node->topics;
   if (!p || ph_r_uint(r, &session)) return PH_EMALFORMED;
   if (type == PH_M_TOPIC_HEARD) return on_heard(p, session, r);
