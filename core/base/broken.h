@@ -286,6 +286,8 @@
   X(TOPIC_RELAY_PEERS, "a relay lists only the target's peers", "messages are lost") \
   X(TOPIC_LOST_MARK, "a relay drops nothing after a lost mark", "messages arrive twice") \
   X(TOPIC_LOST_LIST, "a target drops nothing after a lost list", "messages arrive twice") \
+  X(TOPIC_LATE, "a target skips nothing after a gap", "messages arrive twice") \
+  X(TOPIC_LOST_NODE, "a relay does not list nodes that it has lost", "messages arrive twice") \
   X(TOPIC_LEAVERS, "a fed relay does not list nodes that have left", "messages arrive twice") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \
     "a start has no answer")

@@ -33,7 +33,8 @@ static bool can_mark(ph_topics *ts, const ph__transfer_message *m) {
 static void send_marks(ph_topics *ts, ph__transfer_message m) {
   uint32_t relay = ph_id_node(m.relay), target = ph_id_node(m.target);
   m.kind = PH__MOVE_MARK;
-  (void)!ph__transfer_send(ts, relay, &m); /* a lost mark times out */
+  /* A lost mark times out. If only the target got one, both ends would deliver what follows. */
+  if (ph__transfer_send(ts, relay, &m)) return;
   if (target != relay) (void)!ph__transfer_send(ts, target, &m);
 }
 
@@ -61,7 +62,7 @@ void ph__marks_queue(ph_topics *ts, const ph__transfer_message *m) {
   ph__topics_kick(ts);
 }
 
-/* ---- Lists of publishers: a pid of each node but the sender's */
+/* ---- Lists of publishers. A pid stands for its node, and the sender's node is left out. */
 
 int ph__list_send(const ph__transfer *x, ph__transfer_kind kind) {
   ph_sys *s = x->ts->sys;

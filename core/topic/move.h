@@ -12,9 +12,11 @@
  *
  * The rule: the relay delivers what a listed node has published before its mark, and the target
  * delivers everything else. So a node that connects after the first REQUEST, or restarts, is the
- * target's alone. A node that leaves without a mark is the relay's alone. If a mark or the list is
- * missing, each end drops the messages that the other one may have too, and the target reports a
- * gap.
+ * target's alone. A node that leaves without a mark is the relay's alone.
+ *
+ * If a mark or the list is missing, the move ends with a gap. The relay drops the messages that may
+ * follow a lost mark. The target goes on *skipping* the messages of each node whose mark it lacks,
+ * because the relay may have delivered them, and asks that node for a mark of its own.
  *
  * A process that saves its state names its relay in each save, and the relay starts when it ends.
  *
@@ -62,11 +64,11 @@ typedef struct ph__transfer_message {
 /* What one end of a move knows of a publishing node. */
 typedef enum {
   PH__UNLISTED,
-  PH__UNASKED, /* target: it has not sent the REQUEST. Relay: the target has not listed the node */
+  PH__UNASKED, /* target: no REQUEST was sent to it yet. Relay: it is not in the target's list */
   PH__ASKED,
-  PH__RESUMED, /* asked, and then a session has ended, with which the mark may be lost */
+  PH__RESUMED, /* asked, but a session has ended since, so the mark may be lost */
   PH__MARKED,
-  PH__LEFT /* gracefully, and all its messages have arrived */
+  PH__LEFT /* it has left gracefully, and all its messages have arrived */
 } ph__mark_state;
 
 typedef struct ph__publisher {
@@ -78,7 +80,8 @@ typedef enum {
   PH__IDLE,      /* before step 2 */
   PH__REQUESTED, /* before PUBLISHERS */
   PH__LISTED,
-  PH__COUNTING /* relay: the target is of 0.8.0 */
+  PH__COUNTING, /* relay: the target is of 0.8.0 */
+  PH__SKIPPING  /* target: the move has ended with a gap, and marks are still missing */
 } ph__transfer_phase;
 
 /* One end of a move: the relay, or the target while it waits for the relay. */
@@ -96,12 +99,13 @@ typedef struct ph__transfer {
   ph_list subscriptions;       /* ph__moving.list */
   ph_list held;                /* ph__held.list */
   ph__transfer_phase phase;
-  ph__publisher *publishers;
+  ph__publisher *publishers; /* sorted by node */
   size_t publisher_count;
   uint64_t changes;  /* of the REQUEST */
-  uint64_t deadline; /* target: for marks that are under way, ns */
+  uint64_t deadline; /* target: when it stops waiting for late marks or connections, ns */
   uint64_t count;    /* relay: the marks to expect while it counts; target: the EVENTs received */
   bool ended;        /* target: END has arrived */
+  bool lacks_list;   /* `publishers` may lack a node whose messages the relay has */
   bool uncertain;    /* messages may be missing that nobody has counted */
 } ph__transfer;
 
@@ -162,7 +166,8 @@ int ph__packed_next(ph__packed *from, const char **name, size_t *n,
 /* relay.c */
 void ph__relay_check(ph__transfer *x); /* takes the next step that is due, and may free x */
 bool ph__relay_is_complete(const ph__transfer *x);
-/* Lists a publisher of the feeder: UNASKED at its mark for the feeder or after a gap, or LEFT. */
+bool ph__is_relay_of_save(ph_pid relay); /* and not of a handed-over state */
+/* Lists a node whose messages may have reached x through its feeder. */
 void ph__relay_include(ph__transfer *x, uint32_t node, ph__mark_state state);
 void ph__relay_request(ph_topics *ts, const ph__transfer_message *m);
 void ph__relay_mark(ph_topics *ts, uint32_t from, const ph__transfer_message *m);
@@ -171,7 +176,9 @@ void ph__relay_mark(ph_topics *ts, uint32_t from, const ph__transfer_message *m)
 void ph__target_receive(ph_topics *ts, uint32_t from, const ph__transfer_message *m);
 void ph__target_ask(ph__transfer *x, uint32_t node); /* for its marks, if that is due */
 bool ph__target_is_complete(const ph__transfer *x);
-void ph__target_finish(ph__transfer *x); /* delivers what is held, and frees x */
+void ph__target_finish(ph__transfer *x); /* delivers what is held, and may free x */
+/* While the target skips: delivers or drops an event. */
+void ph__target_filter(const ph__moving *s, uint32_t from, ph_bytes *event, uint64_t missed);
 ph__transfer *ph__target_begin(ph_topics *ts, ph_pid target, ph_pid relay); /* NULL: no memory */
 bool ph__target_request(ph__transfer *x); /* false: the relay is unreachable, or no memory */
 /* x feeds the relay, for the topics of x, or for all if x has no process. False: no memory. */

@@ -1,4 +1,6 @@
 /* What both ends of a move share: the subscriptions, and the messages that are held for them. */
+#include <string.h>
+
 #include "base/broken.h"
 #include "topic/move.h"
 
@@ -70,10 +72,23 @@ void ph__transfers_free(ph_topics *ts) {
 
 /* ---- Publishers */
 
+/* The number of publishers that precede that node. */
+static size_t position_of(const ph__transfer *x, uint32_t node) {
+  size_t low = 0;
+  size_t high = x->publisher_count;
+  while (low < high) {
+    size_t middle = (low + high) / 2;
+    if (x->publishers[middle].node < node)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low;
+}
+
 static ph__publisher *find_publisher(const ph__transfer *x, uint32_t node) {
-  for (size_t i = 0; i < x->publisher_count; i++)
-    if (x->publishers[i].node == node) return &x->publishers[i];
-  return NULL;
+  size_t at = position_of(x, node);
+  return at < x->publisher_count && x->publishers[at].node == node ? &x->publishers[at] : NULL;
 }
 
 ph__mark_state ph__publisher_state(const ph__transfer *x, uint32_t node) {
@@ -81,7 +96,7 @@ ph__mark_state ph__publisher_state(const ph__transfer *x, uint32_t node) {
   return p ? p->state : PH__UNLISTED;
 }
 
-/* Deferred events have arrived under the former state, so they are taken first. */
+/* Deferred events arrived before this change, so the previous state decides about them. */
 bool ph__publisher_set(ph__transfer *x, uint32_t node, ph__mark_state state) {
   ph__publisher *p = find_publisher(x, node);
   ph__transfer_catch_up(x);
@@ -89,7 +104,9 @@ bool ph__publisher_set(ph__transfer *x, uint32_t node, ph__mark_state state) {
     p = ph_realloc(x->ts->sys->env, x->publishers, (x->publisher_count + 1) * sizeof *p);
     if (!p) return false;
     x->publishers = p;
-    p += x->publisher_count++;
+    size_t at = position_of(x, node);
+    p += at;
+    memmove(p + 1, p, (x->publisher_count++ - at) * sizeof *p);
   }
   *p = (ph__publisher){node, state};
   return true;
@@ -110,6 +127,10 @@ void ph__transfers_note_session(const ph__peer *p) {
   bool is_resumed = p->asked || p->node->losses;
   PH_EACH(ph__transfer, x, &p->ts->transfers, all) {
     ph__publisher *publisher = find_publisher(x, node);
+    if (x->phase == PH__SKIPPING) {
+      ph__target_ask(x, node);
+      continue;
+    }
     if (!publisher || !ph__is_awaited(publisher->state)) continue;
     if (!x->is_relay && publisher->state == PH__UNASKED)
       ph__target_ask(x, node);
@@ -118,7 +139,8 @@ void ph__transfers_note_session(const ph__peer *p) {
   }
 }
 
-/* A transfer that is complete now ends by its timer, because its end may free other transfers. */
+/* A transfer that becomes complete is ended by its timer: ending it in this loop could free other
+ * transfers of the list. */
 void ph__transfers_note_leave(const ph__peer *p) {
   ph_sys *s = p->ts->sys;
   uint32_t node = p->node->index;
@@ -167,8 +189,8 @@ void ph__transfer_drop(ph__transfer *x, uint32_t from) {
   }
 }
 
-/* The rule of move.h. The relay takes the notices of an unlisted node all the same: that node may
- * have lost the relay's node, and know of no gap at the target's. */
+/* The rule of move.h. As an exception, the relay keeps `topic_missed` from an unlisted node: the
+ * gap may be on the link to the relay's node only, and then the target gets no notice of it. */
 static bool is_responsible(const ph__transfer *x, uint32_t from, bool is_notice) {
   ph__mark_state state = ph__publisher_state(x, from);
   if (!x->is_relay) return !ph__is_awaited(state);
@@ -178,9 +200,11 @@ static bool is_responsible(const ph__transfer *x, uint32_t from, bool is_notice)
 }
 
 void ph__moving_take(ph__moving *s, uint32_t from, ph_bytes *event, uint64_t missed) {
-  if (!is_responsible(s->transfer, from, !event)) return;
   if (s->onward && !is_responsible(s->onward->transfer, from, !event)) return;
-  ph__transfer_hold(s, from, event, missed);
+  if (s->transfer->phase == PH__SKIPPING)
+    ph__target_filter(s, from, event, missed);
+  else if (is_responsible(s->transfer, from, !event))
+    ph__transfer_hold(s, from, event, missed);
 }
 
 void ph__moving_left(ph__moving *s) {

@@ -1,4 +1,4 @@
-/* Subscriptions that move (topic/move.h), while publishers connect, reconnect and leave. The test
+/* Subscriptions that move (topic/move.h), while nodes connect, stall, leave and crash. The test
  * decides when each node sees another one, and when each frame arrives. */
 #include "proc/test/rig.h"
 #include "topic/move.h"
@@ -10,8 +10,10 @@ enum { INSTANCES = 20, STEPS = 300, SEEDS = 5000 };
 typedef struct stream { /* of one publisher */
   uint64_t published, received;
   uint64_t first_owed; /* the first message since the publisher has seen all hosts; 0: none */
+  uint64_t unchecked;  /* messages up to this one are not checked: see take_over */
   bool has_notice;     /* since the last message */
-  bool has_left;
+  bool has_left;       /* or has crashed */
+  bool has_crashed;    /* its last messages may be lost without a notice */
 } stream;
 
 typedef struct world {
@@ -20,10 +22,13 @@ typedef struct world {
   ph_topics topics[NODES];
   stream from[NODES];
   bool is_lagging[NODES][NODES];
+  bool has_seen[NODES][NODES];
+  bool is_cut[NODES][NODES]; /* the first node has yet to notice that it has lost the second */
   probe instances[INSTANCES];
   int moves, host;
   ph_buf state; /* between hand_over and take_over */
   int notices;
+  bool accepts_bad_frames;
 } world;
 
 static ph_sys *sys_of(world *w, int node) {
@@ -34,14 +39,24 @@ static ph_nodeent *peer_of(world *w, int node, int other) {
   return ph_sys_peer(sys_of(w, node), w->r.links[node][other]);
 }
 
+/* For the allocations of the test itself. Returns the argument for te_fail_in that resumes them. */
+static long suspend_failures(world *w) {
+  return atomic_exchange(&w->r.t.fail_in, 0);
+}
+
 /* ---- The network */
 
 static void see(world *w, int node, int other) {
   if (node == other || w->r.links[node][other]) return;
-  if (w->from[node].has_left || w->from[other].has_left) return;
+  if (w->from[node].has_left || w->from[other].has_left || w->is_cut[other][node]) return;
+  long fail_in = suspend_failures(w);
   rig_up_one(&w->r, node, other);
+  /* If both ends of a link lack the memory for their peer, neither ever sends a frame. */
+  if (node < other) te_fail_in(&w->r.t, fail_in);
+  w->has_seen[node][other] = true;
   peer_of(w, node, other)->features = 1;
   ph_topics_up(&w->topics[node], peer_of(w, node, other));
+  if (node > other) te_fail_in(&w->r.t, fail_in);
 }
 
 static void join(world *w, int a, int b) {
@@ -55,7 +70,9 @@ static void join_all(world *w) {
 
 /* An item without a frame: the link was reset, or else its sender has left. */
 static void queue_event(world *w, int from, int to, bool is_reset) {
+  long fail_in = suspend_failures(w);
   rig_queue(&w->r, from, to, is_reset, NULL, 0, ph_alloc(&w->r.t.env, sizeof(rig_item)));
+  te_fail_in(&w->r.t, fail_in);
 }
 
 static void reset_link(world *w, int a, int b) {
@@ -70,6 +87,30 @@ static void leave(world *w, int node) {
     w->r.links[node][other] = 0;
   }
   w->from[node].has_left = true;
+}
+
+/* Each of the two notices the partition when it would get its next frame. */
+static void cut(world *w, int a, int b) {
+  w->is_cut[a][b] = w->r.links[a][b] != 0;
+  w->is_cut[b][a] = w->r.links[b][a] != 0;
+}
+
+static void notice_cut(world *w, int node, int other) {
+  ph_nodeent *peer = peer_of(w, node, other);
+  w->is_cut[node][other] = false;
+  rig_lose(&w->r, node, other);
+  rig_down_one(&w->r, node, other);
+  ph_topics_down(&w->topics[node], peer, false, w->from[other].has_crashed);
+}
+
+static void crash(world *w, int node) {
+  for (int other = 0; other < NODES; other++) {
+    cut(w, node, other);
+    w->is_cut[node][other] = false;
+    w->r.links[node][other] = 0;
+  }
+  w->from[node].has_left = true;
+  w->from[node].has_crashed = true;
 }
 
 static void arrive(world *w, const rig_item *it) {
@@ -88,7 +129,9 @@ static void arrive(world *w, const rig_item *it) {
     ph_reader_init(&r, it->data, it->n);
     assert_int_equal(ph_r_array(&r, &fields), 0);
     assert_int_equal(ph_r_uint(&r, &type), 0);
-    assert_int_equal(ph_topics_frame(ts, peer, type, &r), 0);
+    long failed = w->r.t.failed;
+    int err = ph_topics_frame(ts, peer, type, &r);
+    if (w->r.t.failed == failed && !w->accepts_bad_frames) assert_int_equal(err, 0);
   }
 }
 
@@ -96,6 +139,10 @@ static void arrive(world *w, const rig_item *it) {
 static bool deliver(world *w, int from, int to) {
   rig_item **at = &w->r.head;
   if (!w->r.links[to][from] || w->is_lagging[from][to]) return false;
+  if (w->is_cut[to][from]) {
+    notice_cut(w, to, from);
+    return true;
+  }
   while (*at && ((*at)->from != from || (*at)->to != to)) at = &(*at)->next;
   rig_item *it = *at;
   if (!it) return false;
@@ -131,7 +178,7 @@ static void pass_time(world *w, int ms) {
 
 static bool sees_all_hosts(const world *w, int node) {
   for (int host = 0; host < HOSTS; host++)
-    if (host != node && !w->r.links[node][host]) return false;
+    if (host != node && !w->r.links[node][host] && !w->from[host].has_left) return false;
   return true;
 }
 
@@ -161,6 +208,7 @@ static void receive(world *w, const ph__parsed *event) {
   int node = number % NODES;
   uint64_t serial = (uint64_t)(number / NODES);
   stream *s = &w->from[node];
+  if (serial <= s->unchecked) return;
   if (serial <= s->received)
     fail_msg("seed %d: message %d of node %d follows %d", (int)w->seed, (int)serial, node,
              (int)s->received);
@@ -189,26 +237,39 @@ static void read_mailbox(world *w) {
 static void start_instance(world *w, int host) {
   probe *instance = &w->instances[w->moves];
   ph_topic_options options = {.limit = PH_TOPIC_LIMIT, .initial = true};
+  long fail_in = suspend_failures(w);
   w->host = host;
   assert_true(probe_start(instance, sys_of(w, host)));
   instance->leave = true;
   assert_int_equal(ph_subscribe(&w->topics[host], instance->p, "t", 1, &options), 0);
+  te_fail_in(&w->r.t, fail_in);
 }
 
 static void hand_over(world *w, int to) {
+  long fail_in = suspend_failures(w);
   ph_w_nil(&w->state);
   ph_w_map(&w->state, 1);
   ph_w_uint(&w->state, PH_SUBSCRIPTIONS_KEY);
-  assert_int_equal(ph_topics_hand_over(&w->topics[w->host], subscriber(w), &w->state), 0);
+  te_fail_in(&w->r.t, fail_in);
+  if (ph_topics_hand_over(&w->topics[w->host], subscriber(w), &w->state) || w->state.oom) {
+    assert_true(te_tripped(&w->r.t));
+    ph_buf_reset(&w->state);
+    return;
+  }
   ph_unsubscribe_all(subscriber(w));
   w->moves++;
   start_instance(w, to);
 }
 
+/* A subscription for which there is no memory cannot skip messages, as the manual says. */
 static void take_over(world *w) {
+  int warnings = w->r.t.logs[PH_LOG_WARN];
   ph_topics_take_over(&w->topics[w->host], subscriber(w), ph_buf_at(&w->state),
                       ph_buf_size(&w->state));
   ph_buf_reset(&w->state);
+  if (w->r.t.logs[PH_LOG_WARN] == warnings) return;
+  assert_true(te_tripped(&w->r.t));
+  for (int i = 0; i < NODES; i++) w->from[i].unchecked = w->from[i].published;
 }
 
 static void move(world *w, int to) {
@@ -229,20 +290,33 @@ static world *world_new(uint64_t seed) {
   return w;
 }
 
+static void check_that_transfers_end(world *w) {
+  w->r.t.now += PH_MS(60000);
+  drain(w);
+  for (int i = 0; i < NODES; i++)
+    if (!w->from[i].has_left && !ph_list_empty(&w->topics[i].transfers))
+      fail_msg("seed %d: a transfer remains on node %d", (int)w->seed, i);
+}
+
 /* Lets all moves end, checks the end of each stream, and returns the number of notices. */
 static int world_end(world *w) {
   memset(w->is_lagging, 0, sizeof w->is_lagging);
+  te_fail_in(&w->r.t, 0);
   if (is_moving(w)) take_over(w);
+  for (int i = 0; i < NODES * NODES; i++)
+    if (w->is_cut[i / NODES][i % NODES]) notice_cut(w, i / NODES, i % NODES);
   join_all(w);
-  pass_time(w, 5000);
+  pass_time(w, w->r.t.failed ? 35000 : 5000); /* the target waits for a mark that was not sent */
   for (int i = 0; i < NODES; i++) publish(w, i);
   drain(w);
   read_mailbox(w);
   for (int i = 0; i < NODES; i++) {
-    check_no_gap(w, i, w->from[i].published + 1);
-    if (!w->from[i].has_left) assert_int_equal(w->from[i].received, w->from[i].published);
-    ph_topics_deinit(&w->topics[i]);
+    if (!w->from[i].has_crashed) check_no_gap(w, i, w->from[i].published + 1);
+    if (!w->from[i].has_left && w->from[i].received != w->from[i].published)
+      fail_msg("seed %d: the last message of node %d has not arrived", (int)w->seed, i);
   }
+  check_that_transfers_end(w);
+  for (int i = 0; i < NODES; i++) ph_topics_deinit(&w->topics[i]);
   int notices = w->notices;
   ph_buf_deinit(&w->state);
   rig_end(&w->r);
@@ -370,6 +444,147 @@ static void a_list_that_is_lost_with_a_link_doubles_nothing(void **state) {
   assert_int_equal(world_end(w), 1);
 }
 
+/* The relay gets a message of THIRD, which is still on its way to TARGET when the move times out.
+ */
+static world *time_out_behind_a_stalled_link(void) {
+  world *w = world_new(0);
+  hand_over(w, TARGET);
+  drain(w);
+  w->is_lagging[THIRD][TARGET] = true;
+  w->is_lagging[TARGET][THIRD] = true;
+  publish(w, THIRD);
+  take_over(w);
+  pass_time(w, 3000);
+  read_mailbox(w);
+  assert_int_equal(w->from[THIRD].received, 1);
+  assert_int_equal(w->notices, 1);
+  return w;
+}
+
+static void a_link_that_is_stalled_beyond_the_move_doubles_nothing(void **state) {
+  (void)state;
+  world *w = time_out_behind_a_stalled_link();
+  pass_time(w, 60000);
+  (void)world_end(w);
+}
+
+static void a_stalled_link_doubles_nothing_in_the_next_move(void **state) {
+  (void)state;
+  world *w = time_out_behind_a_stalled_link();
+  hand_over(w, SOURCE);
+  (void)world_end(w);
+}
+
+static void other_publishers_are_heard_while_a_link_is_stalled(void **state) {
+  (void)state;
+  world *w = time_out_behind_a_stalled_link();
+  publish(w, SOURCE);
+  publish(w, TARGET);
+  drain(w);
+  read_mailbox(w);
+  assert_int_equal(w->from[SOURCE].received, 1);
+  assert_int_equal(w->from[TARGET].received, 1);
+  (void)world_end(w);
+}
+
+static void messages_that_are_skipped_after_the_notice_get_another_one(void **state) {
+  (void)state;
+  world *w = time_out_behind_a_stalled_link();
+  publish(w, THIRD);
+  assert_int_equal(world_end(w), 2);
+}
+
+static void a_node_that_the_relay_loses_before_the_request_is_heard_once(void **state) {
+  (void)state;
+  world *w = world_new(0);
+  w->is_lagging[TARGET][SOURCE] = true;
+  move(w, TARGET);
+  join_all(w);
+  drain(w);
+  publish(w, LATE);
+  drain(w);
+  cut(w, LATE, SOURCE);
+  drain(w);
+  w->is_lagging[TARGET][SOURCE] = false;
+  pass_time(w, 3000);
+  (void)world_end(w);
+}
+
+static void a_source_that_crashes_after_the_handover_doubles_nothing(void **state) {
+  (void)state;
+  world *w = world_new(0);
+  w->is_lagging[THIRD][TARGET] = true;
+  reset_link(w, THIRD, TARGET); /* THIRD keeps its messages for TARGET from now on */
+  drain(w);
+  publish(w, THIRD);
+  drain(w);
+  read_mailbox(w);
+  hand_over(w, TARGET);
+  w->is_lagging[THIRD][TARGET] = false;
+  crash(w, SOURCE);
+  drain(w);
+  assert_int_equal(world_end(w), 1);
+}
+
+/* Each node publishes before every frame that arrives. */
+static void publish_and_drain(world *w) {
+  for (int i = 0; i < 4 * HOSTS * HOSTS; i++) {
+    publish(w, i % HOSTS);
+    run_node(w, i % HOSTS);
+    while (deliver(w, i / HOSTS % HOSTS, i % HOSTS)) continue;
+  }
+}
+
+static void no_failed_allocation_doubles_a_message_or_hides_a_loss(void **state) {
+  (void)state;
+  bool has_failed = true;
+  for (long n = 1; has_failed; n++) {
+    world *w = world_new((uint64_t)n);
+    publish(w, THIRD);
+    te_fail_in(&w->r.t, n);
+    hand_over(w, TARGET);
+    if (is_moving(w)) take_over(w);
+    publish_and_drain(w);
+    has_failed = te_tripped(&w->r.t);
+    (void)world_end(w);
+  }
+}
+
+/* The next frame from that node with a list. */
+static rig_item *find_list(world *w, int from) {
+  for (rig_item *it = w->r.head; it; it = it->next) {
+    bool is_move = it->from == from && it->n > 3 && it->data[1] == PH_M_TOPIC_MOVE;
+    if (is_move && (it->data[3] == PH__MOVE_REQUEST || it->data[3] == PH__MOVE_PUBLISHERS))
+      return it;
+  }
+  fail_msg("no list is under way");
+  return NULL;
+}
+
+/* Changes a byte of the list, counted from its end. The frame may be refused. */
+static void play_damaged_list(int from, size_t at, uint8_t byte) {
+  world *w = world_new(at);
+  w->accepts_bad_frames = true;
+  w->is_lagging[from][from == SOURCE ? TARGET : SOURCE] = true;
+  move(w, TARGET);
+  drain(w);
+  rig_item *it = find_list(w, from);
+  it->data[it->n - 1 - at] = byte;
+  (void)world_end(w);
+}
+
+static void a_damaged_list_does_not_stop_a_subscription(void **state) {
+  (void)state;
+  enum { LIST_BYTES = 25 };
+  static const uint8_t bytes[] = {0, 1, 'x', 0x90, 0x91, 0x9f, 0xc0, 0xc1, 0xdd, 0xff};
+  for (size_t at = 0; at < LIST_BYTES; at++) {
+    for (size_t i = 0; i < sizeof bytes; i++) {
+      play_damaged_list(SOURCE, at, bytes[i]);
+      play_damaged_list(TARGET, at, bytes[i]);
+    }
+  }
+}
+
 /* ---- Random histories, in which moves overlap with everything else */
 
 static int any(world *w, int count) {
@@ -387,25 +602,64 @@ static bool may_leave(const world *w, int node) {
   return w->topics[node].newcomers == 0;
 }
 
-static void advance_move(world *w) {
-  if (is_moving(w))
-    take_over(w);
-  else if (w->moves + 1 < INSTANCES)
-    hand_over(w, any(w, HOSTS));
+/* True if a node has reconnected to the host, which has not noticed that yet. The manual excludes
+ * a move during which that lasts. */
+static bool is_half_reconnected(const world *w, int host) {
+  for (int node = 0; node < NODES; node++) {
+    bool is_half_open = w->r.links[node][host] && !w->r.links[host][node];
+    if (is_half_open && w->has_seen[host][node] && !w->is_cut[node][host]) return true;
+  }
+  return false;
 }
 
-static void disturb(world *w, int a, int b, bool has_resets) {
-  if (!has_resets) {
-    if (a >= HOSTS && may_leave(w, a)) leave(w, a);
-  } else if (any(w, 4) == 0) {
+static void advance_move(world *w) {
+  int to = any(w, HOSTS);
+  if (is_moving(w))
+    take_over(w);
+  else if (w->moves + 1 < INSTANCES && !w->from[to].has_left && !is_half_reconnected(w, to))
+    hand_over(w, to);
+}
+
+/* True once the node and each host have seen each other. The manual excludes the loss of a node
+ * that the subscriber's next host has never seen. */
+static bool has_met_all_hosts(world *w, int node) {
+  for (int host = 0; host < HOSTS; host++)
+    if (host != node && !(w->has_seen[node][host] && w->has_seen[host][node])) return false;
+  return true;
+}
+
+static void lose_node(world *w, int a, int b) {
+  if (!are_joined(w, a, b) || !has_met_all_hosts(w, a) || !has_met_all_hosts(w, b)) return;
+  if (any(w, 4) > 0)
+    cut(w, a, b);
+  else if (a != w->host)
+    crash(w, a);
+}
+
+typedef enum { LEAVES = 1, RESETS = 2, STALLS = 4, LOSSES = 8, NO_MEMORY = 16 } fault;
+
+static void disturb(world *w, int a, int b, unsigned faults) {
+  unsigned chosen;
+  do chosen = 1u << any(w, 5);
+  while (!(chosen & faults));
+  if (faults != LEAVES && any(w, 4) == 0) {
     join_all(w);
-    pass_time(w, any(w, 2500));
-  } else if (are_joined(w, a, b)) {
-    reset_link(w, a, b);
+    pass_time(w, any(w, 20) ? any(w, 2500) : 40000);
+  } else if (chosen == LEAVES) {
+    if (a >= HOSTS && may_leave(w, a)) leave(w, a);
+  } else if (chosen == RESETS) {
+    if (are_joined(w, a, b) && !w->is_cut[a][b]) reset_link(w, a, b);
+  } else if (chosen == STALLS) {
+    w->is_lagging[a][b] = !w->is_lagging[a][b];
+    if (any(w, 3) == 0) memset(w->is_lagging, 0, sizeof w->is_lagging);
+  } else if (chosen == LOSSES) {
+    lose_node(w, a, b);
+  } else {
+    te_fail_in(&w->r.t, 1 + any(w, 30));
   }
 }
 
-static void step(world *w, bool has_resets) {
+static void step(world *w, unsigned faults) {
   int a = any(w, NODES);
   int b = any(w, NODES);
   int what = any(w, 100);
@@ -417,17 +671,17 @@ static void step(world *w, bool has_resets) {
     advance_move(w);
   else if (what < 60)
     read_mailbox(w);
-  else if (what < 63)
-    disturb(w, a, b, has_resets);
+  else if (what < (faults > RESETS ? 68 : 63))
+    disturb(w, a, b, faults);
   else
     run_node(w, a);
 }
 
-static int play(uint64_t seed, bool has_resets) {
+static int play(uint64_t seed, unsigned faults) {
   world *w = world_new(seed);
   int speed = 1 + any(w, 20);
   for (int i = 0; i < STEPS; i++) {
-    step(w, has_resets);
+    step(w, faults);
     for (int n = any(w, speed + 1); n > 0; n--) {
       int from = any(w, NODES);
       (void)deliver(w, from, any(w, NODES));
@@ -436,15 +690,39 @@ static int play(uint64_t seed, bool has_resets) {
   return world_end(w);
 }
 
+static void play_all(unsigned faults) {
+  for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride()) (void)play(seed, faults);
+}
+
 static void nodes_that_join_and_leave_cause_no_loss_and_no_notice(void **state) {
   (void)state;
   for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride())
-    if (play(seed, false)) fail_msg("seed %d: a needless notice", (int)seed);
+    if (play(seed, LEAVES)) fail_msg("seed %d: a needless notice", (int)seed);
 }
 
 static void broken_links_double_nothing_and_each_loss_has_a_notice(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride()) (void)play(seed, true);
+  play_all(RESETS);
+}
+
+static void stalled_links_double_nothing_and_each_loss_has_a_notice(void **state) {
+  (void)state;
+  play_all(STALLS);
+}
+
+static void lost_nodes_double_nothing_and_each_loss_has_a_notice(void **state) {
+  (void)state;
+  play_all(LOSSES);
+}
+
+static void failed_allocations_double_nothing_and_each_loss_has_a_notice(void **state) {
+  (void)state;
+  play_all(NO_MEMORY);
+}
+
+static void mixed_faults_double_nothing_and_each_loss_has_a_notice(void **state) {
+  (void)state;
+  play_all(RESETS | STALLS | LOSSES | NO_MEMORY);
 }
 
 int main(void) {
@@ -458,8 +736,20 @@ int main(void) {
       cmocka_unit_test(the_marks_of_two_moves_keep_their_order),
       cmocka_unit_test(a_node_that_has_come_and_left_is_heard_once_after_two_moves),
       cmocka_unit_test(a_list_that_is_lost_with_a_link_doubles_nothing),
+      cmocka_unit_test(a_link_that_is_stalled_beyond_the_move_doubles_nothing),
+      cmocka_unit_test(a_stalled_link_doubles_nothing_in_the_next_move),
+      cmocka_unit_test(other_publishers_are_heard_while_a_link_is_stalled),
+      cmocka_unit_test(messages_that_are_skipped_after_the_notice_get_another_one),
+      cmocka_unit_test(a_node_that_the_relay_loses_before_the_request_is_heard_once),
+      cmocka_unit_test(a_source_that_crashes_after_the_handover_doubles_nothing),
+      cmocka_unit_test(no_failed_allocation_doubles_a_message_or_hides_a_loss),
+      cmocka_unit_test(a_damaged_list_does_not_stop_a_subscription),
       cmocka_unit_test(nodes_that_join_and_leave_cause_no_loss_and_no_notice),
       cmocka_unit_test(broken_links_double_nothing_and_each_loss_has_a_notice),
+      cmocka_unit_test(stalled_links_double_nothing_and_each_loss_has_a_notice),
+      cmocka_unit_test(lost_nodes_double_nothing_and_each_loss_has_a_notice),
+      cmocka_unit_test(failed_allocations_double_nothing_and_each_loss_has_a_notice),
+      cmocka_unit_test(mixed_faults_double_nothing_and_each_loss_has_a_notice),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

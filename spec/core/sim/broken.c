@@ -218,6 +218,9 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
         TEST(TOPICS, the_relay_waits_for_a_node_that_the_target_does_not_see_yet),
     [PH_BREAK_TOPIC_LOST_MARK] = TEST(TOPICS, a_mark_that_is_lost_with_a_link_doubles_nothing),
     [PH_BREAK_TOPIC_LOST_LIST] = TEST(TOPICS, a_list_that_is_lost_with_a_link_doubles_nothing),
+    [PH_BREAK_TOPIC_LATE] = TEST(TOPICS, a_link_that_is_stalled_beyond_the_move_doubles_nothing),
+    [PH_BREAK_TOPIC_LOST_NODE] =
+        TEST(TOPICS, a_node_that_the_relay_loses_before_the_request_is_heard_once),
     [PH_BREAK_TOPIC_LEAVERS] =
         TEST(TOPICS, a_node_that_has_come_and_left_is_heard_once_after_two_moves),
     [PH_BREAK_ROAMS] = TEST(BALANCER, a_newcomer_without_their_module_moves_no_children),
