@@ -42,7 +42,8 @@ static outcome run_test(const char *path, const char *test, int breakage) {
   rewind(output);
   for (char line[512]; fgets(line, sizeof line, output);) {
     x.passed |= status == 0 && strstr(line, "[       OK ]");
-    if (sscanf(line, "[   LINE   ] --- %127s", x.failed_at) == 1)
+    const char *place = strstr(line, "[   LINE   ]"); /* after fail_msg, it follows another tag */
+    if (place && sscanf(place, "[   LINE   ] --- %127s", x.failed_at) == 1)
       x.failed_at[strlen(x.failed_at) - 1] = 0; /* the colon */
   }
   fclose(output);
