@@ -150,6 +150,8 @@
     "a history is not linearizable") \
   X(CLAIM_FENCE, "the second accepts writes of any epoch", "a replaced owner commits a write") \
   X(MAJORITY, "a claim needs only its second", "a minority commits a write") \
+  X(OWN_VOTE, "a claimant outside the roster counts its own vote", "a minority commits a write") \
+  X(LEAVER_CLAIMS, "a leaving node claims only if it is a voter", "a first save never returns") \
   X(HIGHEST, "a claim continues from the first copy that it finds", \
     "an acknowledged write is lost") \
   X(RETIRE, "a claim retires earlier ones before its first write", \
