@@ -494,6 +494,19 @@ static void messages_that_are_skipped_after_the_notice_get_another_one(void **st
   assert_int_equal(world_end(w), 2);
 }
 
+/* THIRD does not know the new subscription yet, so the target has nothing to skip. */
+static void a_message_that_misses_the_target_after_the_notice_gets_another_one(void **state) {
+  (void)state;
+  world *w = world_new(0);
+  w->is_lagging[TARGET][THIRD] = true;
+  move(w, TARGET);
+  pass_time(w, 3000);
+  read_mailbox(w);
+  assert_int_equal(w->notices, 1);
+  publish(w, THIRD);
+  assert_int_equal(world_end(w), 2);
+}
+
 static void a_node_that_the_relay_loses_before_the_request_is_heard_once(void **state) {
   (void)state;
   world *w = world_new(0);
@@ -740,6 +753,7 @@ int main(void) {
       cmocka_unit_test(a_stalled_link_doubles_nothing_in_the_next_move),
       cmocka_unit_test(other_publishers_are_heard_while_a_link_is_stalled),
       cmocka_unit_test(messages_that_are_skipped_after_the_notice_get_another_one),
+      cmocka_unit_test(a_message_that_misses_the_target_after_the_notice_gets_another_one),
       cmocka_unit_test(a_node_that_the_relay_loses_before_the_request_is_heard_once),
       cmocka_unit_test(a_source_that_crashes_after_the_handover_doubles_nothing),
       cmocka_unit_test(no_failed_allocation_doubles_a_message_or_hides_a_loss),
