@@ -1,4 +1,5 @@
--- Subscribers move between nodes of the previous release and of this one, and miss nothing. `make mixed` runs this.
+-- Subscribers move between nodes of the previous release and of this one, and miss nothing. They hear a publisher
+-- of the previous release again after it was paused during a move. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/subscribers.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -75,8 +76,38 @@ local function run(migration, from, to)
   c:stop()
 end
 
+-- The move ends without the publisher's mark, so the target skips its messages until it has one. The publisher
+-- has no hub, because a paused member delays the move.
+local function run_with_paused_publisher()
+  local c = cluster.start(2, { hub = false })
+  local source, target = c[1], c[2]
+  local publisher = c:add { env = ENVIRONMENTS.old }
+  c:settle()
+  source:eval(SETUP, "hot_swap")
+  target:eval(SETUP, "hot_swap")
+  await(source, 1, "return #phub.nodes 'h'")
+  source:eval_within(WAIT_MS, READ)
+  await(source, true, MOVE_HERE)
+  await(publisher, true, "return next(phub.topic.subscribers 'news') ~= nil")
+  publisher:eval(PUBLISH, 1)
+  await(source, "1", READ)
+
+  publisher:pause()
+  await(target, true, MOVE_HERE)
+  await(target, "1 missed", READ)
+  publisher:resume()
+  await(target, "1 missed missed", READ) -- the mark has arrived
+  publisher:eval(PUBLISH, 2)
+  await(target, "1 missed missed 2", READ)
+  for _, node in ipairs(c) do node:kill() end
+  c:stop()
+end
+
 for _, migration in ipairs { "hot_swap", "cold_swap" } do
   run(migration, "old", "new")
   run(migration, "new", "old")
 end
 print("ok", "subscribers move between the releases without a gap, and watchers get each change")
+
+run_with_paused_publisher()
+print("ok", "a subscriber hears a publisher of the previous release that was paused during its move")
