@@ -156,6 +156,14 @@ static bool has_successor(const ph_hub *h) {
   return false;
 }
 
+/* A member that has failed silently holds up first the handover, and then everyone_knows. So the
+ * leaver is still here when that member counts as down, and the handover can succeed. */
+static void resume_handover(ph_hub *h) {
+  if (!h->life.leave_at || h->life.stage == PH_CLOSED || !ph__durable_resumes_handover(h)) return;
+  h->life.leave_at = 0;
+  ph__fence_end(&h->life.fence);
+}
+
 static bool has_left(ph_hub *h) {
   uint64_t now = ph_now(h->env);
   bool apart = h->life.stage == PH_APART;
@@ -185,6 +193,7 @@ static bool has_left(ph_hub *h) {
   if (!ph__ops_done(h)) return false;
   if (!ph__is_last(h) && !ph__others_stay(h)) return false; /* all leave but one that comes */
   if (h->members.others == 0) return met;
+  resume_handover(h);
   const ph_partition_tolerance *t = ph__partition_tolerance(h);
   bool awaits_heirs = has_seen_return(h) && ph__awaits_return(h); /* for their quorum */
   if (awaits_heirs || (t->must_stay && t->must_stay(ph__self(h, PH_PARTITION_TOLERANCE), h)) ||

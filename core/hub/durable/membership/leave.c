@@ -88,6 +88,21 @@ static uint64_t longest_copy_ms(const ph_hub *h) {
   return longest;
 }
 
+/* Nobody takes a state over while a lost node may have leases. A leaver does not wait for a time
+ * that comes too late, or that never comes for lack of a quorum. */
+static bool awaits_end_of_leases(const ph_hub *h) {
+  return !ph__is_free(h) && h->quorum.free_at < h->life.stop_deadline && !PH_BROKEN(LEAVE_LEASES);
+}
+
+/* What has held the handover up may be gone, such as an owner that was silent and is now down. */
+static bool has_new_view(const ph_hub *h) {
+  return h->durable.leave.view != h->view.hash && !PH_BROKEN(LEAVE_VIEW);
+}
+
+bool ph__durable_resumes_handover(const ph_hub *h) {
+  return h->durable.leave.needed > 0 && has_new_view(h);
+}
+
 bool ph__durable_handed_over(ph_hub *h) {
   ph_durable *d = &h->durable;
   uint64_t now = ph_now(h->env);
@@ -98,11 +113,13 @@ bool ph__durable_handed_over(ph_hub *h) {
   bool is_moving = named > 0 && named != d->leave.named && d->registers.count > LEAVE_COUNT_FEW;
   size_t needed = is_moving ? named : needs(h); /* which looks at every register */
   d->leave.named = named;
-  if (needed != d->leave.needed) d->leave.moved_at = now;
+  bool has_moved = needed != d->leave.needed;
+  if (has_moved || has_new_view(h) || awaits_end_of_leases(h)) d->leave.patient_from = now;
   d->leave.needed = needed;
+  d->leave.view = h->view.hash;
   d->leave.count_at = now + d->registers.count * LEAVE_COUNT_NS;
   uint64_t patience = ph__some_sealed(h) ? LEAVE_STALLED_MS : LEAVE_PATIENCE_MS;
-  uint64_t due = d->leave.moved_at + PH_MS(patience);
+  uint64_t due = d->leave.patient_from + PH_MS(patience);
   return needed == 0 || (now >= due && now >= due + PH_MS(longest_copy_ms(h)));
 }
 

@@ -142,6 +142,39 @@ static void a_leaving_node_waits_until_its_replicas_have_moved(void **state) {
   sc_free(s);
 }
 
+/* Node 0 runs the counter, so its replica on node 1 has no child that would keep it. */
+static sc *with_count_of_two(void) {
+  sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_MEMORY);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  return s;
+}
+
+static void assert_count_outlives_the_leaver(sc *s) {
+  assert_true(hs_until(s->w, has_left, NULL, SC_PATIENCE_MS));
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 2);
+  assert_int_equal(s->replicas_lost, 0);
+  sc_free(s);
+}
+
+static void a_leaving_replica_outlasts_the_leases_of_a_lost_owner(void **state) {
+  (void)state;
+  sc *s = with_count_of_two();
+  sc_partition(s, "0|1234");
+  sc_crash(s, "0");
+  hs_leave(s->w, 1);
+  assert_count_outlives_the_leaver(s);
+}
+
+static void a_leaving_replica_hands_over_once_a_silent_owner_is_down(void **state) {
+  (void)state;
+  sc *s = with_count_of_two();
+  sc_blackhole(s, "0|1234");
+  sc_crash(s, "0");
+  hs_leave(s->w, 1);
+  assert_count_outlives_the_leaver(s);
+}
+
 static bool has_stopped(hs *w, void *node) {
   (void)w;
   return ((const hs_node *)node)->stopped;
@@ -241,6 +274,8 @@ int main(void) {
       cmocka_unit_test(a_node_with_an_older_roster_does_not_vote),
       cmocka_unit_test(a_stopped_child_stays_deleted_after_its_tombstone_is_purged),
       cmocka_unit_test(a_leaving_node_waits_until_its_replicas_have_moved),
+      cmocka_unit_test(a_leaving_replica_outlasts_the_leases_of_a_lost_owner),
+      cmocka_unit_test(a_leaving_replica_hands_over_once_a_silent_owner_is_down),
       cmocka_unit_test(a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes),
       cmocka_unit_test(a_leaver_outside_the_roster_commits_a_write),
       cmocka_unit_test(a_leaver_outside_the_roster_has_no_vote_for_its_own_claim),
