@@ -208,6 +208,27 @@ describe("a node that stops before it has connected", function()
     cluster:sleep(5000)
     assert.equal(1, cluster[1]:run(function() return assert(phub.call("a", "counter", "get")).count end))
   end)
+
+  for _, swap in ipairs { "hot_swap", "cold_swap" } do
+    it("hands over the states of children that it has started alone, with " .. swap, function()
+      local function start_hub(name)
+        local migration = phub.strategy.migration[name] { handover = true }
+        assert(phub.start_link { hub_id = "a", migration_strategy = migration })
+      end
+      local cluster <close> = testing.cluster { nodes = 2, delays = { network = 1 }, setup = define_worker }
+      cluster[1]:run(start_hub, swap)
+      cluster[2]:run(function() assert(phub.node.stop()) end)
+      cluster[2]:run(start_hub, swap)
+      cluster[2]:run(function(child, name, other)
+        assert(phub.cast("a", child, "add"))
+        assert(phub.call("a", child, "get").count == 1)
+        assert(phub.node.start { name = name, join = { other } })
+        assert(phub.node.stop())
+      end, spec "counter", cluster[2].name, cluster[1].name)
+      cluster:sleep(5000)
+      assert.equal(1, cluster[1]:run(function() return assert(phub.call("a", "counter", "get")).count end))
+    end)
+  end
 end)
 
 describe("a node that leaves as a busy child begins to move", function()
