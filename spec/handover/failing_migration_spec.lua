@@ -67,6 +67,9 @@ local function setup(steps, quorum)
       if tally.calls == 1 then note(hub:migrate_child(next(others), node)) end
       redist(hub, node, children)
     end,
+    drain = function(hub) note(hub:drain()) end,
+    stop_hub = function(hub) note(hub:stop()) end,
+    stop_node = function() note(phub.node.stop()) end,
   }
   local mover = { name = "mover", handover = true, init = function() end }
   function mover.handle_migration(_, hub, children, node)
@@ -172,6 +175,37 @@ describe("a migration strategy", function()
       assert.equal(CHILDREN, cluster[2]:run(total))
     end)
   end
+
+  for _, stop in ipairs { "stop_hub", "stop_node" } do
+    for _, form in ipairs { "%s", "start %s", "terminate %s", "%s terminate start" } do
+      local steps = form:format(stop)
+      it(("does not hold up its own stop, in the steps '%s'"):format(steps), function()
+        local cluster <close> = new_cluster(steps)
+        cluster:add()
+        repeat cluster:sleep(500) until not cluster[1]:run(function() return phub.is_alive "h" end)
+        assert.is_nil(cluster:log():match "[^\n]*dsup_shutdown_timeout[^\n]*")
+        assert.equal(CHILDREN, cluster[2]:run(total))
+      end)
+    end
+  end
+
+  for _, steps in ipairs { "drain start", "terminate drain start" } do
+    it(("is refused a drain that would wait for it, in the steps '%s'"):format(steps), function()
+      local cluster <close> = new_cluster(steps)
+      cluster:add()
+      repeat cluster:sleep(500) until cluster[1]:run(read, "results")[1]
+      assert.matches("^incompatible_strategies: .*handle_migration", cluster[1]:run(read, "results")[1])
+      assert.equal(CHILDREN, cluster[2]:run(total))
+    end)
+  end
+
+  it("can drain its node once it has moved its children", function()
+    local cluster <close> = new_cluster "swap_pairs drain"
+    cluster:add()
+    repeat cluster:sleep(500) until cluster[1]:run(read, "results")[1]
+    assert.is_table(cluster[1]:run(read, "results")[1])
+    assert.equal(CHILDREN, cluster[2]:run(count, "local"))
+  end)
 
   it("can pin a child that it was given to its present node", function()
     local cluster <close> = new_cluster "migrate_here"

@@ -20,6 +20,7 @@ local moves = {}
 
 local TIMEOUT = 60000
 local HELD = "migrate_child would wait for this call of handle_migration, which has to move child %s itself"
+local ANY_HELD = "drain would wait for this call of handle_migration, which has to move its children first"
 local RULES = {
   drain = { timeout = schema.ms, quiet_time = schema.ms },
   migrate_child = { timeout = schema.ms },
@@ -39,6 +40,7 @@ function moves.drain(hub, options)
   local timeout, wrong = timeout_of(2, "drain", options)
   if not alive then return nil, err end
   if not timeout then return nil, wrong end
+  if departures.holds_any(hub) then return nil, core.error("incompatible_strategies", ANY_HELD) end
   core.check_wait()
   local over
   over, err = core.hub_drain(hub, timeout, options and options.quiet_time or 0)

@@ -119,6 +119,7 @@ end
 ---@field given table<string, boolean>  by id: the strategy has got these children
 ---@field begins table<string, boolean>  ... and is to have them started elsewhere,
 ---@field parted table<string, boolean>  ... or has ended them here
+---@field give_back fun()  lets the hub move the children without the method
 ---@field has_returned? boolean  the method has ended without an error
 ---@field has_unreadable_start? boolean  it has tried to start children whose ids are unknown
 
@@ -145,6 +146,24 @@ function departures.holds(hub, id, node)
   if migration.parted[id] then return true end
   local is_unmoved = core.child_is_here(hub, id) and not core.child_moves(hub, id)
   return is_unmoved and node ~= core.node_self()
+end
+
+--- True if this process runs handle_migration, and some child cannot leave this node before that method has returned.
+---@param hub phub.hub_or_id
+---@return boolean
+function departures.holds_any(hub)
+  local migration = departures.current(hub)
+  for id in pairs(migration and migration.given or {}) do
+    if departures.holds(hub, id) then return true end
+  end
+  return false
+end
+
+--- This process is about to wait for a stop. If it runs handle_migration, the stop must not wait for it in turn.
+---@param hub? phub.hub_or_id  the hub that stops; nil: all of them
+function departures.note_stop(hub)
+  local migration = under_way[core.self()]
+  if migration and (not hub or departures.current(hub)) then migration.give_back() end
 end
 
 ---@param migration phub.migration_under_way
@@ -255,6 +274,7 @@ local function finish(migration, ids)
       core.move_child(hub, id)
     end
   end
+  migration.parted = {}
   local means_stop = migration.has_returned and not migration.has_unreadable_start
   if parted[1] and means_stop and core.stop_children(hub, parted) then return end -- a node that leaves can stop nothing
   for _, id in ipairs(parted) do core.move_child(hub, id) end
@@ -310,13 +330,10 @@ function departures.new(strategy, synchronization)
     local handover = own.has_handover(strategy)
     local migration = { hub = hub.hub_id, handover = handover, given = {}, begins = {}, parted = {} }
     for _, id in ipairs(ids) do migration.given[id] = true end
-    under_way[core.self()] = migration
-    core.watch_starts(watch)
-    local _ <close> = setmetatable({}, { __close = function()
-      under_way[core.self()] = nil
-      if not next(under_way) then core.watch_starts(nil) end
+    local reserved = ids -- no other call gets these
+    function migration.give_back()
       finish(migration, ids)
-      for _, id in ipairs(ids) do
+      for _, id in ipairs(reserved) do
         local now = target[id]
         target[id] = nil
         if now then -- nodes have come or gone, say
@@ -325,7 +342,15 @@ function departures.new(strategy, synchronization)
           core.move_child(hub, id) -- if it is still here and this node leaves
         end
       end
+      reserved = {}
       call.ended = process.now()
+    end
+    under_way[core.self()] = migration
+    core.watch_starts(watch)
+    local _ <close> = setmetatable({}, { __close = function()
+      under_way[core.self()] = nil
+      if not next(under_way) then core.watch_starts(nil) end
+      migration.give_back()
     end })
     local children = data_of(hub, ids)
     if not children[1] then return end
