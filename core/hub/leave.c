@@ -156,8 +156,8 @@ static bool has_successor(const ph_hub *h) {
   return false;
 }
 
-/* A member that has failed silently holds up first the handover, and then everyone_knows. So the
- * leaver is still here when that member counts as down, and the handover can succeed. */
+/* A leaver that has given up its handover because of a silent member still waits for that member
+ * in everyone_knows. Once the member counts as down, the handover can succeed and is resumed. */
 static void resume_handover(ph_hub *h) {
   if (!h->life.leave_at || h->life.stage == PH_CLOSED || !ph__durable_resumes_handover(h)) return;
   h->life.leave_at = 0;

@@ -88,8 +88,8 @@ static uint64_t longest_copy_ms(const ph_hub *h) {
   return longest;
 }
 
-/* Nobody takes a state over while a lost node may have leases. A leaver does not wait for a time
- * that comes too late, or that never comes for lack of a quorum. */
+/* No node takes a state over while a lost node may have leases. A leaver waits for them only if
+ * they expire before its stop deadline. Without a quorum, `free_at` is PH_NEVER. */
 static bool awaits_end_of_leases(const ph_hub *h) {
   return !ph__is_free(h) && h->quorum.free_at < h->life.stop_deadline && !PH_BROKEN(LEAVE_LEASES);
 }
