@@ -113,6 +113,42 @@ static void a_node_that_was_paused_denies_no_new_child(void **state) {
   hs_free(s);
 }
 
+/* Node 2 has accepted the first starts, and is paused before its claims are decided. Each further
+ * start and stop replaces the tombstone, so the register does not show the end of the first start.
+ */
+static void stop_while_claimant_is_paused(uint64_t seed, const char *quorum, int further_starts) {
+  hs *s = cluster(seed, 3, quorum);
+  hs_op start;
+  hs_start_all(s, 0, IDS, 1, "ok");
+  hs_ms(s, 100);
+  hs_cut_way(s, 2, 0, true);
+  assert_int_equal(hs_start(s, 0, &start, 0, IDS, "ok", "permanent"), 0);
+  hs_ms(s, 3);
+  hs_pause(s, 2, true);
+  hs_op_wait(s, &start, PATIENCE_MS);
+  hs_op_end(&start);
+  hs_stop_all(s, 0, 0, IDS);
+  for (int i = 0; i < further_starts; i++) {
+    hs_start_all(s, 0, 0, IDS, "ok");
+    hs_stop_all(s, 0, 0, IDS);
+  }
+  hs_ms(s, 100 * seed);
+  hs_cut_way(s, 2, 0, false);
+  hs_pause(s, 2, false);
+  hs_ms(s, PATIENCE_MS);
+  for (int id = 0; id < IDS; id++) assert_int_equal(increment(s, 1, id, PATIENCE_MS), PH_ENOCHILD);
+  hs_free(s);
+}
+
+static void a_node_that_was_paused_brings_back_no_stopped_child(void **state) {
+  (void)state;
+  const char *const quorums[] = {STATIC_QUORUM, DYNAMIC_QUORUM, "dynamic_quorum quorum_size=1"};
+  for (size_t i = 0; i < sizeof quorums / sizeof *quorums; i++)
+    for (uint64_t seed = 1; seed <= 20; seed++)
+      for (int further_starts = 0; further_starts <= 1; further_starts++)
+        stop_while_claimant_is_paused(seed, quorums[i], further_starts);
+}
+
 /* Two of four nodes keep a dynamic quorum if they lose the others one by one. */
 static void a_side_without_a_majority_denies_no_child(void **state) {
   (void)state;
@@ -167,6 +203,7 @@ int main(void) {
       cmocka_unit_test(a_repeated_stop_spares_the_next_start),
       cmocka_unit_test(a_start_follows_an_earlier_stop_of_its_node),
       cmocka_unit_test(a_node_that_was_paused_denies_no_new_child),
+      cmocka_unit_test(a_node_that_was_paused_brings_back_no_stopped_child),
       cmocka_unit_test(a_side_without_a_majority_denies_no_child),
       cmocka_unit_test(leases_of_a_new_member_justify_no_denial),
       cmocka_unit_test(an_observer_without_an_arbiter_denies_no_child),
