@@ -15,13 +15,20 @@ static bool ends_without_quorum(const ph_linger_inputs *in) {
   return in->handle == PH_HANDLE_OPEN || (in->handle == PH_HANDLE_OPENING && may_claim);
 }
 
+/* With a roster the tombstone itself finds out who owns the register, so another holder may be an
+ * outdated one. The attempt is brief, because each of the two holders blocks the other's claim. */
+static bool may_try_tombstone(const ph_linger_inputs *in) {
+  bool can_commit = in->handle == PH_HANDLE_OPEN && !in->is_blocked;
+  return can_commit && in->has_roster && in->is_recent_end && !in->has_successor;
+}
+
 /* Only this node knows of the end, so it keeps the child unless another node may own it. Instances
  * that stop do not count, and nor do arriving ones while they have time to give way. */
 static bool yields_to_rival(const ph_linger_inputs *in) {
   if (!in->is_ending) return in->has_rival;
   if (PH_BROKEN(END_ON_DEPARTURE)) return in->has_other_holder || in->has_arrival;
   bool is_open = in->handle == PH_HANDLE_OPEN;
-  if (is_open && in->is_exclusive) return false;
+  if ((is_open && in->is_exclusive) || may_try_tombstone(in)) return false;
   bool awaits_abort = is_open || in->is_recent_end;
   return in->has_other_holder || (in->has_arrival && !awaits_abort);
 }
@@ -49,6 +56,7 @@ static ph_linger_inputs gather_inputs(const ph_hub *h, const ph_child *c) {
       .handle = (ph_handle_state)handle->state,
       .is_blocked = handle->blocked,
       .is_exclusive = handle->backend->excludes,
+      .has_roster = ph__roster_size(h) > 0,
       .has_uncommitted = handle->committed < s->needed,
       .is_ending = s->ends,
       .is_recent_end = c->state != PH_CH_COMMITTING || ph__timer_use(c) == PH_USE_GIVING_WAY,

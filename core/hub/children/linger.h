@@ -11,6 +11,7 @@ typedef struct ph_linger_inputs {
   ph_handle_state handle;
   bool is_blocked;       /* the handle waits for nodes that are missing */
   bool is_exclusive;     /* an open handle holds the child's row in a database */
+  bool has_roster;       /* a write commits only if no other node has taken the register over */
   bool has_uncommitted;  /* a write that the child must wait for */
   bool is_ending;        /* the child has ended for good, and only this node knows that */
   bool is_recent_end;    /* the peers of its moves may still be giving way */

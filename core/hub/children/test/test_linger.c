@@ -2,7 +2,7 @@
 #include "hub/children/linger.h"
 #include "hub/test/hubsim.h"
 
-enum { FLAGS = 12 };
+enum { FLAGS = 13 };
 
 static const ph_handle_state HANDLES[] = {PH_HANDLE_CLOSED,     PH_HANDLE_OPENING,
                                           PH_HANDLE_OPEN,       PH_HANDLE_FENCED,
@@ -15,7 +15,8 @@ static ph_linger_inputs inputs_of(ph_handle_state handle, unsigned bits) {
   bool *flags[FLAGS] = {&in.is_blocked,      &in.is_exclusive,   &in.has_uncommitted,
                         &in.is_ending,       &in.is_recent_end,  &in.has_successor,
                         &in.has_start_ended, &in.has_rival,      &in.has_other_holder,
-                        &in.has_arrival,     &in.is_partitioned, &in.follows_leave};
+                        &in.has_arrival,     &in.is_partitioned, &in.follows_leave,
+                        &in.has_roster};
   for (int i = 0; i < FLAGS; i++) *flags[i] = bits >> i & 1;
   return in;
 }
@@ -47,9 +48,15 @@ static void only_an_ended_child_that_can_write_ends_its_start(void **state) {
   check_all(is_end_justified);
 }
 
+/* The fence refuses such a tombstone if another node owns the register. */
+static bool has_fenced_tombstone(const ph_linger_inputs *in) {
+  bool can_write = in->handle == PH_HANDLE_OPEN && !in->is_blocked && !in->is_partitioned;
+  return can_write && in->has_roster && in->is_recent_end && !in->has_successor;
+}
+
 static bool spares_other_owners(const ph_linger_inputs *in, ph_linger_outcome outcome) {
   bool holds_row = in->handle == PH_HANDLE_OPEN && in->is_exclusive;
-  if (!ends_start(outcome) || holds_row) return true;
+  if (!ends_start(outcome) || holds_row || has_fenced_tombstone(in)) return true;
   bool may_have_arrived = in->has_arrival && in->handle != PH_HANDLE_OPEN && !in->is_recent_end;
   return !in->has_other_holder && !may_have_arrived;
 }
@@ -75,6 +82,7 @@ static bool commits_end(const ph_linger_inputs *in, ph_linger_outcome outcome) {
   if (!in->is_ending) return true;
   bool is_open = in->handle == PH_HANDLE_OPEN;
   if (is_open && in->is_exclusive && !in->is_blocked) return ends_start(outcome);
+  if (has_fenced_tombstone(in)) return outcome == PH_LINGER_REMOVES;
   bool may_claim = in->handle == PH_HANDLE_OPENING && !in->has_start_ended;
   bool is_contested = in->has_other_holder || (in->has_arrival && !is_open && !in->is_recent_end);
   bool is_owner = (is_open || may_claim) && !in->is_partitioned && !is_contested;

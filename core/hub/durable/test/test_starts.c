@@ -263,6 +263,29 @@ static void a_tombstone_is_kept_until_its_start_has_ended(void **state) {
   }
 }
 
+/* Node 0 returns from a pause with an instance that is still starting, and has been replaced. */
+static void a_child_ends_although_an_outdated_instance_is_starting(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_ANY_SIDE, SC_ALWAYS);
+  hs_op start;
+  sc_found(s);
+  s->w->slow_start_ms = 2 * SC_PATIENCE_MS;
+  assert_int_equal(hs_start(s->w, 1, &start, s->id, 1, "slow", "transient"), 0);
+  hs_ms(s->w, 500);
+  hs_pause(s->w, 0, true);
+  s->w->slow_start_ms = 1;
+  sc_await_view(s, "12");
+  sc_count_to(s, 1, 0, 2);
+  hs_pause(s->w, 0, false);
+  sc_await_view(s, "012");
+  PH_EACH_SAFE(hs_kid, k, &s->w->n[1].kids, list)
+    if (k->id == s->id) hs_kid_end(k, "normal");
+  hs_ms(s->w, 3 * SC_PATIENCE_MS);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), PH_ENOCHILD);
+  hs_op_end(&start);
+  sc_free(s);
+}
+
 /* The first start waits for its claim, because no disk can store that. It may never take effect. */
 static void a_start_that_waits_for_an_undecided_one_times_out(void **state) {
   (void)state;
@@ -301,6 +324,7 @@ int main(void) {
       cmocka_unit_test(a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child),
       cmocka_unit_test(a_new_arbiter_compares_its_registry_before_it_denies_a_child),
       cmocka_unit_test(a_tombstone_is_kept_until_its_start_has_ended),
+      cmocka_unit_test(a_child_ends_although_an_outdated_instance_is_starting),
       cmocka_unit_test(a_start_that_waits_for_an_undecided_one_times_out),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
