@@ -142,6 +142,7 @@
     "a history is not linearizable") \
   X(LEAVE_LEASES, "a leaver gives up while a lost node may have leases", "a state is lost") \
   X(LEAVE_VIEW, "a leaver does not try its handover again in a new view", "a state is lost") \
+  X(ENDED_CLAIM, "a returning node wins a claim for an ended start", "a stopped child runs") \
   X(PAIR, "a claim does not wait for the pair of an earlier one", \
     "a history is not linearizable") \
   X(READ_CHECK, "a read does not check the fence", \

@@ -15,8 +15,8 @@ static bool ends_without_quorum(const ph_linger_inputs *in) {
   return in->handle == PH_HANDLE_OPEN || (in->handle == PH_HANDLE_OPENING && may_claim);
 }
 
-/* With a roster the tombstone itself finds out who owns the register, so another holder may be an
- * outdated one. The attempt is brief, because each of the two holders blocks the other's claim. */
+/* Another holder may be outdated. With a roster, the replica refuses the tombstone if it is not.
+ * The attempt is brief: if the tombstone needs a new claim, the other holder blocks that claim. */
 static bool may_try_tombstone(const ph_linger_inputs *in) {
   bool can_commit = in->handle == PH_HANDLE_OPEN && !in->is_blocked;
   return can_commit && in->has_roster && in->is_recent_end && !in->has_successor;

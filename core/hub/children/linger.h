@@ -14,7 +14,7 @@ typedef struct ph_linger_inputs {
   bool has_roster;       /* a write commits only if no other node has taken the register over */
   bool has_uncommitted;  /* a write that the child must wait for */
   bool is_ending;        /* the child has ended for good, and only this node knows that */
-  bool is_recent_end;    /* the peers of its moves may still be giving way */
+  bool is_recent_end;    /* other holders and the peers of its moves may still be giving way */
   bool has_successor;    /* a new start takes over the register */
   bool has_start_ended;  /* according to the registry */
   bool has_rival;        /* see ph__has_rival */

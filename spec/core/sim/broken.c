@@ -6,6 +6,7 @@
 /* spec/tests.mk builds the programs that are named here. */
 #define CLAIMS   "core/hub/durable/test/test_claims"
 #define STARTS   "core/hub/durable/test/test_starts"
+#define STOPS    "core/hub/durable/test/test_stops"
 #define ROSTER   "core/hub/durable/test/test_roster"
 #define FOUNDING "core/hub/durable/test/test_founding"
 #define OPERATOR "core/hub/durable/test/test_operator"
@@ -175,6 +176,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_LEAVE] = TEST(ROSTER, a_leaving_node_waits_until_its_replicas_have_moved),
     [PH_BREAK_LEAVE_LEASES] = TEST(ROSTER, a_leaving_replica_outlasts_the_leases_of_a_lost_owner),
     [PH_BREAK_LEAVE_VIEW] = TEST(ROSTER, a_leaving_replica_hands_over_once_a_silent_owner_is_down),
+    [PH_BREAK_ENDED_CLAIM] = TEST(STOPS, a_node_that_was_paused_brings_back_no_stopped_child),
     [PH_BREAK_FOUND] = TEST(FOUNDING, an_empty_node_waits_for_the_nodes_that_it_is_to_join),
     [PH_BREAK_CLUSTER] = TEST(FOUNDING, two_established_clusters_refuse_each_other),
     [PH_BREAK_CHOICE] = TEST(FOUNDING, a_restarted_node_returns_to_its_own_of_two_clusters),
