@@ -3,6 +3,24 @@
 local uv = require "luv"
 local os_process = require "spec.support.os_process"
 
+-- ms for which the main thread has run. A kernel without scheduler statistics gives nil.
+local function cpu_time(pid)
+  local file <close> = io.open(("/proc/%d/schedstat"):format(pid))
+  local ns = file and file:read "n"
+  return ns and ns > 0 and ns / 1e6 or nil
+end
+
+-- A quota counts CPU time. On a busy machine, 5 ms by the clock often contain none.
+local function let_run(p, ms)
+  local before = cpu_time(p.pid)
+  p:signal "cont"
+  uv.sleep(ms)
+  while before and cpu_time(p.pid) - before < ms / 2 do
+    uv.sleep(1)
+  end
+  p:signal "stop"
+end
+
 describe("a node under a CPU quota", function()
   after_each(os_process.finish)
 
@@ -18,12 +36,12 @@ describe("a node under a CPU quota", function()
       end)
     ]]
     p:expect "started"
+    p:signal "stop"
     for _ = 1, 60 do -- 5 ms of each 100
-      p:signal "stop"
       uv.sleep(95)
-      p:signal "cont"
-      uv.sleep(5)
+      let_run(p, 5)
     end
+    p:signal "cont"
     p:signal "term"
     p:wait(60000)
     assert.not_matches("blocked for", p.errors)
