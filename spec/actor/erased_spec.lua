@@ -45,6 +45,7 @@ local function serve(storage)
   end
   function Customer.tasks.ask() Customer "blocked":count_ending() end
   function Customer.tasks.ask_in_map(_, address) actor.map("ask", { address }) end
+  function Customer.tasks.wait_in_map() actor.map("wait", { 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12 }) end
   function Customer.tasks.spread(_, address) actor.map("crash", { address }) end
   if not storage:find "^postgresql:" then storage = storage .. "/" .. phub.node.self():match "%d+" end
   actor.start { cluster_size = 3, storage = storage }
@@ -271,6 +272,22 @@ for kind, new_storage in pairs(STORAGES) do
       end
       cluster:sleep(30000)
       assert.same({ "_task.customer:" .. node:run(call, nil, "last_task") }, node:run(hidden_actors.ids))
+    end)
+
+    -- The task's node does not accept the loss, so only the items get a cancel, as when the task itself is lost.
+    it("is not needed to end a forgotten map, although all nodes crash just after the loss is accepted", function()
+      node:run(begin_unlisted, "wait_in_map")
+      cluster:sleep(3000)
+      local id = "_task.customer:" .. node:run(call, nil, "last_task")
+      local host = node:run(function() return tonumber(phub.get_pid("actors", id).node:match "%d+") end)
+      for _, number in ipairs { host % 3 + 1, (host + 1) % 3 + 1 } do
+        cluster[number]:run(function() require "phub.inspect.verification".here("actors", false, true) end)
+      end
+      cluster:sleep(200)
+      for number = 1, 3 do cluster[number]:kill() end
+      for number = 1, 3 do cluster[number]:start() end
+      cluster:sleep(90000)
+      assert.same({}, node:run(hidden_actors.describe))
     end)
 
     it("spares the tasks and items of a later life on a node that learns of it late", function()

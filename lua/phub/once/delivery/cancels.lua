@@ -84,11 +84,12 @@ function cancels.unsent(self)
 end
 
 --- Cancels a task unless its owner lists it. Waits until the task has saved that.
+--- Only an erasure lets an item wait for its map's cancel: a crash would end that wait, and only erasures are repeated.
 ---@param self phub.once.instance  of the task, which may move meanwhile
 ---@param task phub.once.task
 ---@param cause? "erased"
 function cancels.cancel_if_unlisted(self, task, cause)
-  if task.index and not self.is_cancelled then core.sleep(ITEM_DELAY_MS) end
+  if cause and task.index and not self.is_cancelled then core.sleep(ITEM_DELAY_MS) end
   while core.is_alive(self.hub) and not self.ended do
     local is_unlisted = self.is_cancelled or self.host.is_orphan(self.state)
     if is_unlisted == false then return end
