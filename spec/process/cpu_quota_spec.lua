@@ -15,7 +15,9 @@ local function let_run(p, ms)
   local before = cpu_time(p.pid)
   p:signal "cont"
   uv.sleep(ms)
-  while before and cpu_time(p.pid) - before < ms / 2 do
+  local deadline = uv.hrtime() + 60e9
+  while before and assert(cpu_time(p.pid)) - before < ms / 2 do
+    assert(uv.hrtime() < deadline, "the node does not run")
     uv.sleep(1)
   end
   p:signal "stop"
