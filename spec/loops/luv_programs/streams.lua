@@ -1,4 +1,6 @@
 -- Scenes of pipes and TCP streams. The logs leave out how the bytes were divided, which depends on the machine's speed.
+local process = require "phub.process"
+
 local streams = {}
 
 local SIZES = { 0, 1, 100, 5000, 70000, 400000 }
@@ -237,9 +239,12 @@ function streams.refused(random, scene)
   scene.party(function(uv, log, world)
     local unheard, client = uv.new_tcp(), uv.new_tcp()
     assert(unheard:bind("127.0.0.1", 0))
-    client:connect("127.0.0.1", unheard:getsockname().port, function(err) log("connected", err) end)
     local writes = world.log "writes"
-    if has_callback then client:write("data", function(err) writes(err) end) else client:write "data" end
+    -- After a preemption the write would follow the refusal, and fail with another error.
+    process.undisturbed(function()
+      client:connect("127.0.0.1", unheard:getsockname().port, function(err) log("connected", err) end)
+      if has_callback then client:write("data", function(err) writes(err) end) else client:write "data" end
+    end)
   end)
 end
 
