@@ -15,7 +15,7 @@ static bool ends_without_quorum(const ph_linger_inputs *in) {
   return in->handle == PH_HANDLE_OPEN || (in->handle == PH_HANDLE_OPENING && may_claim);
 }
 
-/* Another holder may be outdated. With a roster, the replica refuses the tombstone if it is not.
+/* With a roster, the replica refuses the tombstone if another holder has claimed the register.
  * The attempt is brief: if the tombstone needs a new claim, the other holder blocks that claim. */
 static bool may_try_tombstone(const ph_linger_inputs *in) {
   bool can_commit = in->handle == PH_HANDLE_OPEN && !in->is_blocked;

@@ -84,7 +84,8 @@ function cancels.unsent(self)
 end
 
 --- Cancels a task unless its owner lists it. Waits until the task has saved that.
---- Only an erasure lets an item wait for its map's cancel: a crash would end that wait, and only erasures are repeated.
+--- In an erasure, an item first waits for its map's cancel. The erasure is repeated if the node crashes meanwhile.
+--- Other cancels are not repeated, so they do not wait.
 ---@param self phub.once.instance  of the task, which may move meanwhile
 ---@param task phub.once.task
 ---@param cause? "erased"
