@@ -9,6 +9,10 @@ local release = {}
 ---@type phub.release
 release.V0_9 = 9
 
+--- The first release after commit 7f094d4a.
+---@type phub.release
+release.V0_10 = 10
+
 --- True if a reachable member or observer of the hub runs a release before `since`. Such a node may still join later.
 ---@type fun(hub: string, since: phub.release): boolean
 release.has_members_before = core.has_members_before
