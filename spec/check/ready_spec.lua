@@ -35,7 +35,7 @@ describe("phub ready", function()
   it("ignores every kind of problem that concerns single children", function()
     local count = 0
     for _, kind in ipairs(require "phub.inspect.problem_kinds") do
-      if kind.advice:find "phub why ID" then
+      if kind.advice and kind.advice:find "phub why ID" then
         assert.is_true(kind.allows_stop, kind.name)
         count = count + 1
       end

@@ -75,7 +75,7 @@ describe("the list of problems", function()
     local options = { quorum = 2, founding_size = 3 }
     for _, node in ipairs(cluster) do assert(node:run(serve, options)) end
     cluster:sleep(60000)
-    assert.equal("waits for 3 members to found its cluster, and has 2", problems(cluster[1]).founding.text)
+    assert.matches("needs 3 members to found its cluster, and has 2$", problems(cluster[1]).founding.text)
     assert.matches("waits for 3 members", cluster[1]:run(why, "p1"))
     assert(cluster:add():run(serve, options))
     operated.await_success(cluster[3])

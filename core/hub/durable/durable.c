@@ -69,7 +69,7 @@ uint64_t ph__durable_run(ph_hub *h) {
   next = earlier(next, ph__unattended_run(h));
   next = earlier(next, ph__catch_up_run(h));
   next = earlier(next, ph__session_run(h));
-  next = earlier(next, ph__blocked_run(h));
+  next = earlier(next, ph__blockage_run(h));
   return earlier(next, ph__reports_run(h));
 }
 

@@ -129,6 +129,11 @@ void ph__durable_use_nodes(ph_hub *h);      /* see unused_nodes.c */
 bool ph__durable_leaves(ph_hub *h);     /* the last step of a stop; true once the backend is done */
 int ph__durable_error(const ph_hub *h); /* see ph_hub_storage_error */
 
+/* ---- blockage.c */
+
+bool ph__blockage_log(const ph_hub *h); /* false: nothing waits for another node */
+uint64_t ph__blockage_run(ph_hub *h);   /* logs a wait that lasts; when to call again, ns */
+
 /* ---- The uptime: service.c */
 
 bool ph__durable_can_serve(const ph_hub *h); /* every child, as far as this node knows */

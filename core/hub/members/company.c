@@ -5,7 +5,7 @@
 
 #include "hub/internal.h"
 
-enum { LOG_FIRST_MS = 2000, LOG_AGAIN_MS = 60000, MOST = 1 << 16 /* in a message */ };
+enum { MOST = 1 << 16 /* in a message */ };
 enum { UNKNOWN = 2 }; /* the storage of a member that only others have told of; real ones are odd */
 
 static void changed(ph_hub *h) {
@@ -324,35 +324,10 @@ bool ph__awaits_absent(const ph_hub *h) {
   return misses;
 }
 
-static void log_missed(const ph_hub *h) {
-  char names[512] = "those that the logs of other members name";
-  size_t n = 0;
-  for (const char *x = NULL; n < sizeof names && (x = ph__company_awaited(h, x));)
-    n += (size_t)snprintf(names + n, sizeof names - n, "%s%s", n ? ", " : "", x);
-  ph_logf(h->env, PH_LOG_WARN,
-          "hub %s: %s for nodes whose storage may know more: %s. Start them, or forget those that "
-          "will not come back",
-          h->id, ph__restores(h) ? "all children wait" : "some children wait", names);
-}
-
-static bool waits(const ph_hub *h) {
+bool ph__company_waits(const ph_hub *h) {
   if (h->life.stage != PH_WORKS) return false;
   if (!ph__restores(h)) return h->company.missed && ph__durable_format_1_rows(&h->durable);
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->footing.founded && m->footing.step == PH_MISSES) return true;
   return h->company.missed > 0;
-}
-
-uint64_t ph__company_log(ph_hub *h) {
-  ph_company *c = &h->company;
-  if (!waits(h)) {
-    c->log_at = 0;
-    return PH_NEVER;
-  }
-  if (!c->log_at) c->log_at = ph_due(h->env, LOG_FIRST_MS);
-  if (ph_now(h->env) >= c->log_at) {
-    log_missed(h);
-    c->log_at = ph_due(h->env, LOG_AGAIN_MS);
-  }
-  return c->log_at;
 }

@@ -30,7 +30,6 @@ typedef struct ph_company {
   size_t missed;
   bool changed;   /* somebody was forgotten: the view is to be looked at anew */
   ph_fence fence; /* until a new fellow is stored: before that it must not go on without this hub */
-  uint64_t log_at;     /* when the log names those that are missed, ns; 0: nobody is waited for */
   uint64_t last_name;  /* a hash of the name under which the storage was last written; 0: unknown */
   bool is_from_backup; /* and the members have not been whole since; stored */
 } ph_company;
@@ -56,6 +55,6 @@ typedef bool ph_roster_check(const ph_hub *h);
 bool ph__company_look(ph_hub *h, ph_roster_check *views_latest_roster);
 /* All else is agreed on. May the hub work? If that begins now, the others are told. */
 bool ph__company_allows(ph_hub *h);
-uint64_t ph__company_log(ph_hub *h); /* names those that are waited for; when to call again, ns */
+bool ph__company_waits(const ph_hub *h); /* for missed nodes, which only other members may know */
 
 #endif

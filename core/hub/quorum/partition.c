@@ -90,6 +90,7 @@ static void log_lack(ph_hub *h, int level) {
             h->id, present, needed);
   else
     ph_logf(h->env, level, "hub %s: there is no quorum, no child may run here", h->id);
+  if (level == PH_LOG_WARN) (void)ph__blockage_log(h);
 }
 
 /* The nodes of a cluster that is stopped leave in turn, so the last ones lose their quorum just

@@ -1,6 +1,7 @@
 /* What starts and stops have in common at the node that asks. A request waits in the list of its
  * row, passes through the directory (durable/backend/directory.h), and goes to the arbiter of its
  * id. It is repeated after every change of view and every few seconds, until it has a result. */
+#include "hub/blockage.h"
 #include "hub/internal.h"
 
 static const ph_req_machine *machine_of(const ph_req *q) {
@@ -56,10 +57,20 @@ static void drop_reported_runs(const ph_hub *h, ph_req *q, ph_op_status status) 
   if (p) ph__instances_free(h->env, q);
 }
 
+/* Gives a timeout the message that says for which nodes the child waits. */
+static void explain_timeout(ph_hub *h, ph_req *q) {
+  ph_blockage b;
+  bool has_reader = !q->op->for_messages && !q->op->proposal;
+  if (q->err != PH_ENODETIMEOUT || q->reason || !has_reader) return;
+  if (ph_child_blockage(h, (ph_key){q->id, q->id_len}, q->spec && q->spec->durable, &b))
+    q->reason = ph_reason_str(h->sys, b.text, strlen(b.text));
+}
+
 void ph__req_end(ph_hub *h, ph_req *q, ph_op_status status) {
   ph__order_remove(h, q);
   drop_reported_runs(h, q, status);
   if (status == PH_ROW_ERROR) q->node = ph__req_node(h, q);
+  if (status == PH_ROW_ERROR) explain_timeout(h, q);
   if (q->row)
     detach(h, q);
   else

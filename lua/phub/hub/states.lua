@@ -104,7 +104,7 @@ function states.ids(hub_id, part)
   err = await_quorum(hub_id, deadline)
   if err then return nil, err end
   local missed = table.concat(existence.missed(hub_id), ", ")
-  if missed ~= "" then return nil, core.error("timeout", "the hub waits for the storage of " .. missed) end
+  if missed ~= "" then return nil, core.error("timeout", "children wait for " .. missed .. ": see phub status") end
   err = existence.await_all(hub_id, deadline)
   if err then return nil, err end
   local lists, seen, page = {}, {}, { ids = {} }

@@ -21,6 +21,12 @@ local metrics = {}
 ---@field own_voters integer
 ---@field present_elsewhere integer
 
+---@class phub.blockage  see core/hub/blockage.h
+---@field kind string  of the problem
+---@field nodes integer  how many are awaited
+---@field text string
+---@field advice string
+
 ---@class phub.hub_stats
 ---@field zones? phub.zone_stats  if there are several
 ---@field hub phub.hub
@@ -45,6 +51,8 @@ local metrics = {}
 ---@field isolated boolean  its storage has never met another member, and nodes of `join` have not answered
 ---@field refused boolean  the hub runs nothing on this node, because it does not belong to the cluster that it reaches
 ---@field founding? { needed: integer, present: integer }  while there are too few members to found the cluster
+---@field blockage? phub.blockage  while children wait for other nodes
+---@field switch_blockage? phub.blockage  while saved states do not need a majority, as under 0.9.0
 ---@field counters { name: string, help: string, value: integer }[]  those of core/hub/stats.h
 ---@field calls phub.histogram
 ---@field call_errors table<string, integer>  by code

@@ -5,7 +5,6 @@ local backlogs = require "phub.inspect.backlogs"
 local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
-local existence = require "phub.hub.existence"
 local groups = require "phub.inspect.groups"
 local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
@@ -42,7 +41,7 @@ local zone_problems = require "phub.inspect.zone_problems"
 ---@class phub.problem.kind
 ---@field name string
 ---@field severity "critical"|"warning"
----@field advice string
+---@field advice? string  nil: each finding has its own
 ---@field is_shared? true  each node finds it for the whole hub
 ---@field allows_stop? true  `phub ready` ignores it: stopping a node cannot make it worse, and its fix may need a deploy
 ---@field only_asked_node? true  `phub ready` ignores it on other nodes than the one that it asks
@@ -103,6 +102,15 @@ local function counted(n, one, several) return ("%d %s"):format(n, n == 1 and on
 local function report_nodes(report, format, names)
   table.sort(names)
   if names[1] then report { text = format:format(table.concat(names, ", ")), count = #names } end
+end
+
+-- The core has the words, which errors and the log use too.
+---@param report fun(finding: phub.problem.finding)
+---@param kind string
+---@param blockage? phub.blockage
+local function report_blockage(report, kind, blockage)
+  if not blockage or blockage.kind ~= kind then return end
+  report { text = blockage.text, advice = blockage.advice, count = math.max(blockage.nodes, 1) }
 end
 
 ---@param report fun(finding: phub.problem.finding)
@@ -182,13 +190,7 @@ return {
   },
   {
     name = "founding", severity = "critical",
-    advice = "Start the other nodes, and check `join` and the cluster size. Only the first start needs all nodes.",
-    find = function(facts, report)
-      local members = facts.founding
-      if not members then return end
-      report { count = members.needed - members.present,
-        text = ("waits for %d members to found its cluster, and has %d"):format(members.needed, members.present) }
-    end,
+    find = function(facts, report) report_blockage(report, "founding", facts.blockage) end,
   },
   {
     name = "isolated", severity = "critical",
@@ -202,6 +204,7 @@ return {
     name = "storage_failing", severity = "critical",
     advice = "Free some space or replace the disk. The node's log has the details.",
     find = function(facts, report)
+      report_blockage(report, "storage_failing", facts.blockage)
       local code, cause = core.storage_error(facts.hub)
       if not code and not has_lost_database(facts) then return end
       local text = has_lost_database(facts) and "has lost its database, which other nodes reach" or
@@ -295,10 +298,9 @@ return {
   },
   {
     name = "missing_nodes", severity = "critical",
-    advice = "Start each node. If its disk is lost, run `phub forget NODE`, which gives up what only that node had.",
     find = function(facts, report)
       if facts.refused then return end -- forgetting its former peers would not help
-      report_nodes(report, "waits for the storage of %s", existence.missed(facts.hub.hub_id))
+      report_blockage(report, "missing_nodes", facts.blockage)
     end,
   },
   {
@@ -366,6 +368,10 @@ return {
       report { text = text:format(names[2] and "s" or "", table.concat(names, ", "), example), count = #names,
         child = example }
     end,
+  },
+  {
+    name = "no_majority_rule", severity = "warning", allows_stop = true,
+    find = function(facts, report) report_blockage(report, "no_majority_rule", facts.switch_blockage) end,
   },
   rejections.failing_moves,
   {

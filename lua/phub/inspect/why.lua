@@ -49,6 +49,7 @@ local NO_DATABASE = "the database does not answer"
 ---@field rejections? string[]  how it has failed on nodes, while others can run it
 ---@field caches? string[]  the nodes with filled caches
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
+---@field blockage? string  for which nodes the child waits, and what to do
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
 
 -- Whose storage any node waits for, or nil.
@@ -115,10 +116,13 @@ local function known(hub, id)
   if not spec then return nil end
   local lacks, told = core.child_lacks(hub, id), holders(hub, id)
   local answer = { hub = hub, id = id, nodes = confirmed(hub, id, told), waiting = waiting }
+  answer.blockage = core.child_blockage(hub, id)
   answer.reason = lacks and ("%s: %s.%s"):format(lacks, spec.start[1], spec.start[2])
   if told[1] and waiting ~= "partitioned" then answer.waiting = "moving" end
   for _, holder in ipairs(answer.nodes) do
-    if holder.state == "running" then return { hub = hub, id = id, nodes = answer.nodes } end
+    if holder.state == "running" then
+      return { hub = hub, id = id, nodes = answer.nodes, blockage = answer.blockage }
+    end
     if holder.state == "backoff" or holder.state == "state" or holder.state == "asleep" then
       answer.waiting, answer.reason = holder.state, holder.reason or answer.reason
     end
@@ -148,7 +152,7 @@ local function doubt(hub, id, ms)
   if core.is_partitioned(hub) then return "it has no quorum" end
   local _, err = core.child_await(hub, id, ms)
   local away = err and err.code == "timeout" and awaited(hub)
-  if away then return "it waits for the storage of " .. table.concat(away, ", ") end
+  if away then return "it waits for " .. table.concat(away, ", ") end
   if err and err.code == "timeout" then return "the nodes do not agree yet, or one does not answer" end
   if err and err.code ~= "no_child" then return tostring(err) end
   if not (core.nodes(hub, { include_local = true }) or {})[1] then return "it sees no node that runs children" end
@@ -208,7 +212,7 @@ local NOWHERE = {
   backoff = "has no node that can start it",
   node_down = "may run on certain nodes only, and these are down, drained or without a quorum",
   partitioned = "waits for a quorum here, and may run beyond a cut",
-  state = "waits until the nodes are back whose storage may know more",
+  state = "waits for its state",
   unknown = "is not known to this node, which cannot tell whether it should run",
 }
 
@@ -302,8 +306,13 @@ local function child_text(answer)
   for _, text in ipairs(answer.rejections or {}) do parts[#parts + 1] = text end
   parts[#parts + 1] = answer.transfer and transfers.text(answer.transfer)
   parts[#parts + 1] = answer.caches and "has a filled cache on " .. table.concat(answer.caches, " and ")
-  if answer.founding then parts[#parts + 1] = FOUNDING:format(answer.founding.needed) end
-  if answer.awaits then parts[#parts + 1] = "start or forget " .. table.concat(answer.awaits, ", ") end
+  if answer.blockage then
+    parts[#parts + 1] = answer.blockage
+  elseif answer.founding then
+    parts[#parts + 1] = FOUNDING:format(answer.founding.needed)
+  elseif answer.awaits then
+    parts[#parts + 1] = "start or forget " .. table.concat(answer.awaits, ", ")
+  end
   return table.concat(parts, "; ")
 end
 

@@ -1,5 +1,6 @@
 /* Reads of the node's state for lua/phub/inspect: counters, statistics of hubs, blocked calls. */
 #include "base/log.h"
+#include "hub/blockage.h"
 #include "hub/stats.h"
 #include "hub/verify.h"
 #include "hubs/hubs.h"
@@ -184,6 +185,19 @@ static void set_cluster(lua_State *L, ph_hub *h) {
   lua_setfield(L, -2, "founding");
 }
 
+static void set_blockage(lua_State *L, const ph_hub *h, const char *field,
+                         bool (*find)(const ph_hub *, ph_blockage *)) {
+  ph_blockage b;
+  if (!find(h, &b)) return;
+  lua_createtable(L, 0, 4);
+  lph_field(L, "kind", b.kind);
+  set(L, "nodes", b.nodes);
+  lua_pushlstring(L, b.text, b.cause_len);
+  lua_setfield(L, -2, "text");
+  lph_field(L, "advice", b.text + b.cause_len + strlen(". "));
+  lua_setfield(L, -2, field);
+}
+
 static void set_quorum_lack(lua_State *L, ph_hub *h) {
   size_t present, needed;
   if (!ph_hub_lacks_nodes(h, &present, &needed)) return;
@@ -235,6 +249,8 @@ static int push_hub_stats(lua_State *L) {
   set_members(L, h, ctx->sys->nodes[PH_SELF]);
   set_cluster(L, h);
   set_quorum_lack(L, h);
+  set_blockage(L, h, "blockage", ph_hub_blockage);
+  set_blockage(L, h, "switch_blockage", ph_hub_switch_blockage);
   set_kept(L, h);
   set_zones(L, h);
   set_stats(L, ph_hub_stats_of(h));

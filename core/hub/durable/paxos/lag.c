@@ -24,6 +24,7 @@ enum {
 /* ---- Writers */
 
 void ph__lag_watch(ph_hub *h, ph_writer *w, const ph_peer *second) {
+  w->lag.asked_at = ph_now(h->env);
   if (!second || ph__roster_size(h) < 3) return;
   w->lag.tick = h->durable.lags.tick;
   w->lag.sent = second->bytes_sent;

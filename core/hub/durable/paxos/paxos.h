@@ -35,7 +35,6 @@ typedef struct ph_writers {
   ph_pause pause;
   uint64_t retry_at;
   size_t claiming, writing, blocked;
-  uint64_t blocked_log_at;   /* ns */
   ph_fence responses_stored; /* see acceptor.c */
   uint32_t round;            /* counts the rechecks of all writers */
 } ph_writers;
@@ -132,7 +131,11 @@ uint64_t ph__pause_run(ph_hub *h); /* ends a pause that is due; when to call aga
 bool ph__may_miss_pause(const ph_hub *h, const ph_peer *p);
 
 /* ---- blocked.c */
-uint64_t ph__blocked_run(ph_hub *h);
+/* These ask about this node's writer. reg may be NULL, or have none. */
+bool ph__is_blocked(const ph_reg *reg);
+bool ph__is_claiming_for(const ph_reg *reg); /* or it waits until it may */
+bool ph__is_overdue(const ph_hub *h, const ph_reg *reg, const ph_peer *p); /* the answer of p */
+bool ph__can_store_claims(const ph_hub *h); /* claim.c: the disks of a majority work */
 /* True if this node's claim has found only remains, or its damaged copy has no replica. `reg` may
  * be NULL. */
 bool ph__is_ruined(const ph_reg *reg);

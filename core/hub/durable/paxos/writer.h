@@ -74,9 +74,10 @@ typedef struct ph_unmerged { /* a fork that the instance has yet to see */
 } ph_unmerged;
 
 typedef struct ph_writer_lag {
-  ph_list list;  /* in ph_lags.watched, or in none */
-  uint64_t tick; /* when the writer last asked its second */
-  uint64_t sent; /* ph_peer_lag.sent of the second, including that request */
+  ph_list list;      /* in ph_lags.watched, or in none */
+  uint64_t tick;     /* when the writer last asked its second */
+  uint64_t asked_at; /* the same in ns, also while it is not watched */
+  uint64_t sent;     /* ph_peer_lag.sent of the second, including that request */
 } ph_writer_lag;
 
 struct ph_writer { /* ph_handle.impl */

@@ -59,7 +59,9 @@ local function resend(call, hub, target, envelope, began, err)
     if answer then return answer end
     err = assert(problem)
   end
-  local late = core.error("timeout", ("no outcome after %s; call again with the same key"):format((doubt or err).code))
+  local message = ("no outcome after %s; call again with the same key"):format((doubt or err).code)
+  local blockage = core.child_blockage(hub, values.id_of(target))
+  local late = core.error("timeout", blockage and message .. ": " .. blockage or message)
   if not doubt and err.code == "partitioned" then late.waiting = "partitioned" end -- no attempt was delivered
   return nil, late
 end

@@ -1,0 +1,312 @@
+/* Finds out for which nodes children wait, and puts that into words: see hub/blockage.h. */
+#include "hub/blockage.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "hub/internal.h"
+#include "wire/proto.h"
+
+enum { LOG_FIRST_MS = 2000, LOG_AGAIN_MS = 60000 };
+enum { NAMES_BYTES = 400, CAUSE_BYTES = 560 };
+
+typedef enum cause {
+  NONE,
+  STORAGES,   /* after a full outage, no child runs before the others are back */
+  FOUNDERS,   /* there is no cluster, and fewer members than `founding_size` */
+  FOUNDING,   /* there is no cluster, and the absent nodes may have one */
+  MAJORITY,   /* the present voters are too few */
+  DISKS,      /* too few of them can store a claim */
+  COPIES,     /* absent nodes may have the latest state of some child */
+  PAIR,       /* both nodes with the state of one child are absent */
+  SILENCE,    /* members have not answered the writer of one child, and do not count as lost yet */
+  OLD_MEMBER, /* the switch to a majority waits: a member runs 0.9.0 */
+  OLD_LOST,   /* likewise: a lost node may still be writing */
+  OLD_FORKS   /* likewise: for no node */
+} cause;
+
+typedef struct finding {
+  const ph_hub *hub;
+  cause cause;
+  const ph_reg *reg; /* of the one child; else NULL */
+} finding;
+
+/* ---- Who is awaited */
+
+static bool is_absent(const ph_peer *p) {
+  return p && !p->member && !ph__is_dead(p);
+}
+
+static bool is_in_pair(const ph_reg *reg, const ph_peer *p) {
+  ph_epoch pair = ph__highest_committed(reg)->epoch;
+  return p->status.id == pair.owner || p->status.id == pair.second;
+}
+
+static bool awaits_peer(const finding *f, const ph_peer *p) {
+  switch (f->cause) {
+  case FOUNDERS:
+  case FOUNDING:
+  case OLD_LOST:
+    return p->lost && is_absent(p);
+  case MAJORITY:
+    return p->voter && is_absent(p);
+  case DISKS:
+    return p->voter && p->member && p->status.flags & PH_IS_FAILING;
+  case PAIR:
+    return is_absent(p) && is_in_pair(f->reg, p);
+  case SILENCE:
+    return ph__is_overdue(f->hub, f->reg, p);
+  case OLD_MEMBER:
+    return p->member && ph__runs_before(p->member, PH_RELEASE_0_10);
+  default:
+    return false;
+  }
+}
+
+static void consider(const char **next, const char *prev, const char *name) {
+  if ((!prev || strcmp(name, prev) > 0) && (!*next || strcmp(name, *next) < 0)) *next = name;
+}
+
+/* In the order of names, each once. prev NULL: the first. */
+static const char *next_name(const finding *f, const char *prev) {
+  const ph_hub *h = f->hub;
+  bool founds = f->cause == FOUNDERS || f->cause == FOUNDING;
+  bool needs_copies = f->cause == STORAGES || f->cause == MAJORITY || f->cause == COPIES;
+  const char *next = needs_copies ? ph_hub_awaited(h, prev) : NULL;
+  const char *target;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (awaits_peer(f, p)) consider(&next, prev, p->name);
+  for (size_t i = 0; founds && (target = ph_node_silent_target(h->node, i)); i++)
+    consider(&next, prev, target);
+  return next;
+}
+
+static bool has_name(const ph_hub *h, cause c, const ph_reg *reg) {
+  return next_name(&(finding){h, c, reg}, NULL) != NULL;
+}
+
+/* ---- Why */
+
+static size_t count_present_voters(const ph_hub *h) {
+  size_t present = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    present += p->voter && p->member && !ph__is_dead(p);
+  return present;
+}
+
+static bool lacks_voters(const ph_hub *h) {
+  return ph__is_strict(h) && 2 * count_present_voters(h) <= ph__roster_size(h) &&
+         has_name(h, MAJORITY, NULL);
+}
+
+/* What keeps every claim from succeeding. */
+static cause cause_of_claims(const ph_hub *h) {
+  if (ph__lacks_founders(h)) return FOUNDERS;
+  if (h->durable.cluster.lacks_majority) return FOUNDING;
+  if (lacks_voters(h)) return MAJORITY;
+  if (ph__is_strict(h) && !ph__can_store_claims(h)) return DISKS;
+  return NONE;
+}
+
+static cause cause_of_hub(const ph_hub *h) {
+  bool awaits_copies = ph_hub_awaited(h, NULL) != NULL;
+  if (ph__restores(h) && (awaits_copies || ph__company_waits(h))) return STORAGES;
+  cause of_claims = cause_of_claims(h);
+  if (of_claims == FOUNDERS) return FOUNDERS;
+  /* A hub without a quorum has stopped its children, and so has no claims. */
+  bool has_claimant = h->durable.writers.claiming || ph__partitioned(&h->self);
+  if (of_claims != NONE && (has_claimant || awaits_copies)) return of_claims;
+  return awaits_copies ? COPIES : NONE;
+}
+
+/* How many nodes of the child's last committed pair are absent, and how many are present. */
+static void count_pair(const ph_hub *h, const ph_reg *reg, size_t *absent, size_t *present) {
+  *absent = *present = 0;
+  if (!reg || !ph__highest_committed(reg)) return;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!is_in_pair(reg, p) || ph__is_dead(p)) continue;
+    *absent += !p->member;
+    *present += p->member != NULL;
+  }
+}
+
+/* The writer may be on another node, but each voter knows the pair. A pair that is whole commits
+ * without a majority. */
+static cause cause_of_saver(const ph_hub *h, const ph_reg *reg, bool runs) {
+  size_t absent, present;
+  count_pair(h, reg, &absent, &present);
+  bool is_pair_whole = present > 0 && absent == 0;
+  bool needs_claim = !runs || !is_pair_whole || ph__is_claiming_for(reg);
+  cause of_claims = needs_claim ? cause_of_claims(h) : NONE;
+  if (of_claims != NONE) return of_claims;
+  if (!runs && absent > 0 && present == 0) return PAIR;
+  if (ph__is_blocked(reg) && ph_hub_awaited(h, NULL)) return COPIES;
+  return has_name(h, SILENCE, reg) ? SILENCE : NONE;
+}
+
+/* ---- Words */
+
+/* Returns the number of names. Those that do not fit are counted. */
+static size_t list_names(const finding *f, char out[NAMES_BYTES]) {
+  enum { REST_BYTES = sizeof " and 18446744073709551615 more" };
+  size_t count = 0, listed = 0, len = 0;
+  for (const char *name = NULL; (name = next_name(f, name)); count++) {
+    bool fits = listed == count && len + 2 + strlen(name) + REST_BYTES <= NAMES_BYTES;
+    if (!fits) continue;
+    len += (size_t)snprintf(out + len, NAMES_BYTES - len, "%s%s", listed ? ", " : "", name);
+    listed++;
+  }
+  if (count == 0) snprintf(out, NAMES_BYTES, "other nodes");
+  if (listed < count) snprintf(out + len, NAMES_BYTES - len, " and %zu more", count - listed);
+  return count;
+}
+
+static void write_cause(const finding *f, const char *names, char out[CAUSE_BYTES]) {
+  const ph_hub *h = f->hub;
+  const char *format = NULL;
+  switch (f->cause) {
+  case FOUNDERS:
+    snprintf(out, CAUSE_BYTES,
+             "children that save wait for %s, because the hub needs %u members to found its "
+             "cluster, and has %zu",
+             names, (unsigned)h->cfg.founding_size, (size_t)h->members.others + 1);
+    return;
+  case MAJORITY:
+    snprintf(out, CAUSE_BYTES,
+             "children that save wait for %s, because only %zu of %zu members can be reached, and "
+             "they need %zu",
+             names, count_present_voters(h), ph__roster_size(h), ph__roster_size(h) / 2 + 1);
+    return;
+  case OLD_FORKS:
+    snprintf(out, CAUSE_BYTES,
+             "saved states do not need a majority yet, because some have not been compared or "
+             "merged since a partition or a restart");
+    return;
+  case STORAGES:
+    format = "all children wait for %s, whose storage may know more";
+    break;
+  case FOUNDING:
+    format = "children that save wait for %s, which may already have their states";
+    break;
+  case DISKS:
+    format = "children that save wait for %s, whose storage cannot be written";
+    break;
+  case COPIES:
+  case PAIR:
+    format = "some children wait for %s, which may have their latest states";
+    break;
+  case SILENCE:
+    format = "the child waits for an answer from %s";
+    break;
+  case OLD_MEMBER:
+    format = "saved states do not need a majority yet, because release 0.9.0 runs on %s";
+    break;
+  case OLD_LOST:
+    format = "saved states do not need a majority yet, because %s may still write them";
+    break;
+  case NONE:
+    PH_ASSERT(false);
+  }
+  snprintf(out, CAUSE_BYTES, format, names);
+}
+
+static const char *fixed_advice(cause c) {
+  switch (c) {
+  case FOUNDERS:
+    return "Start the other nodes, and check `join` and the cluster size. Only the first start "
+           "needs all nodes.";
+  case DISKS:
+    return "Free some space there, or replace the disk.";
+  case SILENCE:
+    return "Check the network, and the load and the disks of the nodes.";
+  case OLD_MEMBER:
+    return "Finish the upgrade. Until then, a partition can cost acknowledged writes.";
+  case OLD_FORKS:
+    return "If this lasts, look for children that wait in `phub ps`. Until then, a partition can "
+           "cost acknowledged writes.";
+  default:
+    return NULL;
+  }
+}
+
+/* name: the only awaited node, or NULL. */
+static void write_advice(cause c, const char *name, char *out, size_t size) {
+  if (fixed_advice(c)) {
+    snprintf(out, size, "%s", fixed_advice(c));
+    return;
+  }
+  bool founds = c == FOUNDING;
+  snprintf(out, size, "Start %s, or repair the network. If %s %s, run `phub forget %s`%s.",
+           name ? "that node" : "those nodes", name ? "it" : "one",
+           founds ? "is not running and has no data" : "is gone for good", name ? name : "NODE",
+           founds ? "" : ", which gives up what only that node had");
+}
+
+static const char *kind_of(cause c) {
+  if (c >= OLD_MEMBER) return "no_majority_rule";
+  return c == FOUNDERS ? "founding" : c == DISKS ? "storage_failing" : "missing_nodes";
+}
+
+static bool describe(const ph_hub *h, cause c, const ph_reg *reg, ph_blockage *out) {
+  finding f = {h, c, reg};
+  char names[NAMES_BYTES];
+  if (c == NONE) return false;
+  out->kind = kind_of(c);
+  out->nodes = list_names(&f, names);
+  write_cause(&f, names, out->text);
+  out->cause_len = strlen(out->text);
+  char *advice = stpcpy(out->text + out->cause_len, ". ");
+  write_advice(c, out->nodes == 1 ? names : NULL, advice,
+               sizeof out->text - (size_t)(advice - out->text));
+  return true;
+}
+
+/* ---- Questions */
+
+bool ph_hub_blockage(const ph_hub *h, ph_blockage *out) {
+  return describe(h, cause_of_hub(h), NULL, out);
+}
+
+static bool has_instance(const ph_row *r) {
+  for (const ph_fact *f = r ? r->facts : NULL; f; f = f->next)
+    if (f->state == PH_FACT_RUNNING) return true;
+  return false;
+}
+
+bool ph_child_blockage(ph_hub *h, ph_key id, bool is_durable, ph_blockage *out) {
+  if (ph__restores(h)) return ph_hub_blockage(h, out);
+  const ph_row *r = ph__row_find(h, id.p, id.n);
+  bool saves = is_durable || (r && ph__has_register(h, r));
+  if (!saves || h->session || ph__observes(h)) return false;
+  const ph_reg *reg = r ? r->reg : NULL;
+  return describe(h, cause_of_saver(h, reg, has_instance(r)), reg, out);
+}
+
+bool ph_hub_switch_blockage(const ph_hub *h, ph_blockage *out) {
+  if (!h->durable.roster.number || ph__is_strict(h)) return false;
+  if (has_name(h, OLD_MEMBER, NULL)) return describe(h, OLD_MEMBER, NULL, out);
+  return describe(h, has_name(h, OLD_LOST, NULL) ? OLD_LOST : OLD_FORKS, NULL, out);
+}
+
+/* ---- The log */
+
+bool ph__blockage_log(const ph_hub *h) {
+  ph_blockage b;
+  if (!ph_hub_blockage(h, &b)) return false;
+  ph_logf(h->env, PH_LOG_WARN, "hub %s: %s", h->id, b.text);
+  return true;
+}
+
+/* A hub without a quorum logs by its own schedule: see quorum/partition.c. */
+uint64_t ph__blockage_run(ph_hub *h) {
+  uint64_t *log_at = &h->blockage_log_at;
+  bool may_wait = h->durable.writers.claiming || ph__company_waits(h);
+  if (!may_wait) {
+    *log_at = 0;
+    return PH_NEVER;
+  }
+  if (!*log_at) *log_at = ph_due(h->env, LOG_FIRST_MS);
+  if (ph_now(h->env) >= *log_at)
+    *log_at = ph_due(h->env, ph__blockage_log(h) ? LOG_AGAIN_MS : LOG_FIRST_MS);
+  return *log_at;
+}

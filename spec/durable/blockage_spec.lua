@@ -1,0 +1,216 @@
+-- Whoever waits for other nodes is told for which, and what to do: by errors, the log and `phub status`, in the same words.
+local phub = require "phub"
+local testing = require "phub.testing"
+local books = require "spec.support.books"
+local folders = require "spec.support.folders"
+local operated = require "spec.support.operated"
+local simulated_command = require "spec.support.simulated_command"
+
+local SEED = require "spec.support.seed"
+local BOOKS = 12
+local UNCONFIRMED = "timeout: the write is not confirmed, and may still take effect: "
+
+local on = books.on
+
+local function start(nodes, options, join)
+  return testing.cluster { nodes = nodes, seed = SEED, timeout = 200000, node = { join = join },
+    setup = { "spec.support.books", "start_hub", { options or {} } } }
+end
+
+local function name(i) return ("n%d@seed%d"):format(i, SEED) end
+
+local function assert_contains(part, text) assert.matches(part, text, 1, true) end
+
+local function open_at(node, id, kind)
+  assert(on(node, "order", id, kind, "first"))
+  on(node, "fetch", id)
+  node.cluster:settle()
+end
+
+local function error_of_call(node, id, kind)
+  local orders, text = on(node, "order", id, kind or "durable", "late")
+  assert.is_false(orders)
+  return text
+end
+
+-- Returns the words of the node's problem, which its log must have too.
+local function words_of(node, kind)
+  local _, list = operated.problems(node)
+  for _, problem in ipairs(list) do
+    if problem.kind == (kind or "missing_nodes") and table.concat(problem.nodes, " "):find(node.name, 1, true) then
+      local words = problem.text .. ". " .. problem.advice
+      assert_contains("hub h: " .. words, node.cluster:log())
+      return words
+    end
+  end
+  error "there is no such problem"
+end
+
+after_each(folders.remove)
+
+describe("after a crash of one of two nodes", function()
+  local cluster, words
+
+  local function crash(options)
+    cluster = start(2, options)
+    open_at(cluster[1], "here", "durable")
+    open_at(cluster[1], "saves", "process.save")
+    open_at(cluster[2], "there", "durable")
+    assert(on(cluster[1], "order", "plain", "plain", "first"))
+    cluster[2]:kill()
+    cluster:sleep(5000)
+    words = words_of(cluster[1])
+  end
+  after_each(function() cluster:close() end)
+
+  for _, has_storage in ipairs { false, true } do
+    it("the words name that node and the remedy, " .. (has_storage and "with" or "without") .. " a storage", function()
+      crash { folder = has_storage and folders.new() or nil }
+      assert.equal(("children that save wait for %s, because only 1 of 2 members can be reached, and they need 2. " ..
+        "Start that node, or repair the network. If it is gone for good, run `phub forget %s`, which gives up what " ..
+        "only that node had."):format(name(2), name(2)), words)
+      local code, text = simulated_command(cluster[1], { "status" })
+      assert.equal(1, code)
+      assert_contains(words:match "^(.-)%. ", text)
+      assert.equal(0, (simulated_command(cluster[1], { "forget", name(2), "--yes" })))
+      for _, id in ipairs { "here", "there" } do assert(on(cluster[1], "order", id, "durable", "list").first) end
+      operated.await_success(cluster[1])
+    end)
+  end
+
+  it("calls get them, whether their child runs, has run elsewhere, or is new", function()
+    crash()
+    assert.equal(UNCONFIRMED .. words, error_of_call(cluster[1], "here"))
+    assert.equal(UNCONFIRMED .. words, error_of_call(cluster[1], "saves", "process.save"))
+    assert.equal("timeout: the child does not run (state): " .. words, error_of_call(cluster[1], "there"))
+    assert_contains(words, error_of_call(cluster[1], "new"))
+    assert.equal(UNCONFIRMED .. words, error_of_call(cluster[1], "first save", "process.save"))
+  end)
+
+  it("only a call that was not sent says that its child waits", function()
+    crash()
+    local function waiting(id) return select(2, phub.call("h", id, "late")).waiting end
+    assert.is_nil(cluster[1]:run(waiting, "here"))
+    assert.equal("state", cluster[1]:run(waiting, "there"))
+  end)
+
+  it("calls with a key, starts, stops, restarts and `phub why` get them", function()
+    crash()
+    local texts = cluster[1]:run(function()
+      local spec, awaitable = require "spec.support.books".spec("new", "durable"), { awaitable = true }
+      return {
+        key = tostring(select(2, phub.call("h", "there", "late", { key = "k" }))),
+        start = tostring(select(2, phub.start_result.format(phub.start_child("h", spec, awaitable):await()))),
+        restart = tostring(select(2, phub.restart_child("h", "there", { timeout = 1000 }))),
+        stop = phub.stop_child("h", "here", awaitable):await().errors[1].message or "no message",
+      }
+    end)
+    texts.why = select(2, simulated_command(cluster[1], { "why", "there" }))
+    for request, text in pairs(texts) do assert(text:find(words, 1, true), request .. ": " .. text) end
+  end)
+
+  it("the timeout of a plain child blames no node", function()
+    crash()
+    assert.equal("timeout: timed out", cluster[1]:run(function()
+      package.loaded.mute = { start = function() return phub.process.spawn_link(phub.process.sleep, math.huge) end }
+      return tostring(select(2, phub.call("h", { id = "mute", start = { "mute", "start" } }, 1)))
+    end))
+  end)
+
+  it("the log repeats them once a minute", function()
+    crash()
+    cluster:sleep(150000)
+    assert.equal(3, select(2, cluster:log():gsub("children that save wait for", "")))
+  end)
+end)
+
+describe("a call names", function()
+  it("a silent replica before that node counts as lost", function()
+    local cluster <close> = start(2)
+    open_at(cluster[1], "b", "durable")
+    cluster:cut({ 1 }, { 2 })
+    assert_contains(UNCONFIRMED .. "the child waits for an answer from " .. name(2), error_of_call(cluster[1], "b"))
+  end)
+
+  it("no node if a durable child is merely slow", function()
+    local cluster <close> = start(3)
+    assert.equal("timeout: timed out", cluster[1]:run(function()
+      local slow = { init = function() return {} end, handle_call = function() phub.process.sleep(9000) end }
+      package.loaded.slow = { start = function() return phub.gen_server.start_link(slow) end }
+      return tostring(select(2, phub.call("h", { id = "slow", start = { "slow", "start" }, durable = true }, 1)))
+    end))
+  end)
+
+  it("all nodes that a minority misses, on each of its nodes", function()
+    local cluster <close> = start(5)
+    open_at(cluster[3], "b", "durable")
+    cluster:cut({ 1, 2 }, { 3, 4, 5 })
+    cluster:sleep(20000)
+    local expected = ("wait for %s, %s, %s, because only 2 of 5"):format(name(3), name(4), name(5))
+    for i = 1, 2 do assert_contains(expected, error_of_call(cluster[i], "b")) end
+  end)
+
+  it("both nodes that have its state, on each of the other nodes", function()
+    local cluster <close> = start(5)
+    for i = 1, 4 * BOOKS do assert(on(cluster[1], "order", "b" .. i, "durable", "first")) end
+    cluster:settle()
+    cluster[4]:kill()
+    cluster[5]:kill()
+    cluster:sleep(20000)
+    local failures = 0
+    for i = 1, 4 * BOOKS do
+      for node = 1, 3 do
+        local orders, text = on(cluster[node], "order", "b" .. i, "durable", "list", 100)
+        if not orders then
+          failures = failures + 1
+          assert_contains(("some children wait for %s, %s, which may have"):format(name(4), name(5)), text)
+        end
+      end
+    end
+    assert.is_true(failures >= 3)
+  end)
+
+  it("the members that a hub without its quorum misses", function()
+    local cluster <close> = start(3, { strategy = { "static_quorum", { quorum_size = 2, leases = false } } })
+    open_at(cluster[1], "b", "durable")
+    cluster:cut({ 1 }, { 2, 3 })
+    cluster:sleep(20000)
+    local words = words_of(cluster[1])
+    assert_contains(("wait for %s, %s, because"):format(name(2), name(3)), words)
+    assert.equal("timeout: the child does not run (partitioned): " .. words, error_of_call(cluster[1], "b"))
+  end)
+
+  it("the nodes that are missing after an outage", function()
+    local cluster <close> = start(3, { folder = folders.new() })
+    open_at(cluster[1], "b", "durable")
+    for _, node in ipairs(cluster) do node:pause() end
+    for _, node in ipairs(cluster) do node:kill() end
+    cluster[1]:start()
+    local text = error_of_call(cluster[1], "b")
+    assert_contains(("all children wait for %s, %s, whose storage may know more"):format(name(2), name(3)), text)
+    assert_contains(words_of(cluster[1]), text)
+  end)
+
+  it("the entries of `join` without which no cluster is founded", function()
+    local cluster <close> = start(1, nil, { name(1), name(2), name(3) })
+    local text = error_of_call(cluster[1], "b")
+    assert_contains(("wait for %s, %s, which may already have their states"):format(name(2), name(3)), text)
+    assert_contains(words_of(cluster[1]), text)
+  end)
+
+  it("how many members the founding needs", function()
+    local cluster <close> = start(2, { founding_size = 3 }, { name(1), name(2), name(3) })
+    local text = error_of_call(cluster[1], "b")
+    assert_contains("wait for " .. name(3) .. ", because the hub needs 3 members to found its cluster, and has 2", text)
+    assert_contains(words_of(cluster[1], "founding"), text)
+  end)
+
+  it("as many nodes as fit, and counts the rest", function()
+    local join = {}
+    for i = 1, 60 do join[i] = name(i) end
+    local cluster <close> = start(1, nil, join)
+    local text = error_of_call(cluster[1], "b")
+    local names, rest = text:match "wait for (.*) and (%d+) more, which may .*`phub forget NODE`"
+    assert.equal(59, select(2, names:gsub("@", "")) + tonumber(rest))
+  end)
+end)
