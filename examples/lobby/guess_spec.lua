@@ -24,7 +24,7 @@ end
 
 describe("a lobby", function()
   it("keeps the points of its players in a rolling restart", function()
-    local cluster <close> = testing.cluster { nodes = 2, setup = serve }
+    local cluster <close> = testing.cluster { nodes = 3, setup = serve }
     cluster[1]:run(enter, "ann")
     cluster[1]:run(play, "ann")
     local points = cluster[1]:run(enter, "bob")
@@ -53,7 +53,7 @@ end)
 
 describe("an empty lobby", function()
   it("sleeps, and has the points when a player returns ten minutes later", function()
-    local cluster <close> = testing.cluster { nodes = 2, setup = serve }
+    local cluster <close> = testing.cluster { nodes = 3, setup = serve }
     cluster[1]:run(play, "ann")
     local points = cluster[1]:run(phub.call, "lobbies", lobby, "enter").points
     cluster:sleep(600000)

@@ -3,6 +3,7 @@
 --
 --   lua5.4 examples/lobby/lobby.lua one 8001      the first node: open http://127.0.0.1:8001 in a browser
 --   lua5.4 examples/lobby/lobby.lua two 8002      a second node, which shares the lobbies
+--   lua5.4 examples/lobby/lobby.lua three 8003    a third one, so that a majority is left after a crash
 local folder = arg[0]:match "^(.-)[^/]*$"
 package.path = folder .. "?.lua;" .. package.path
   .. ";/usr/share/lua/5.3/?.lua;/usr/share/lua/5.1/?.lua" -- where Debian installs lua-http
@@ -76,7 +77,8 @@ end
 
 phub.run(function()
   local name, port = arg[1], arg[2]
-  assert(phub.node.start { name = name .. "@127.0.0.1", join = { "one@127.0.0.1", "two@127.0.0.1" } })
+  local nodes = { "one@127.0.0.1", "two@127.0.0.1", "three@127.0.0.1" }
+  assert(phub.node.start { name = name .. "@127.0.0.1", join = nodes })
   local hub = assert(phub.start_link { hub_id = "lobbies" })
   local file <close> = assert(io.open(folder .. "lobby.html"))
   local page = file:read "a"

@@ -127,8 +127,8 @@ describe("doc/hubs/hub_tutorial.md", function()
     local file <close> = assert(io.open(dir .. "/watch.lua", "w"))
     file:write(WATCH)
     env = { LUA_INIT = "@" .. dir .. "/watch.lua", XDG_RUNTIME_DIR = dir } -- other specs have nodes of the same names
-    local free = free_ports(2)
-    ports = { ["8001"] = free[1], ["8002"] = free[2] }
+    local free = free_ports(3)
+    ports = { ["8001"] = free[1], ["8002"] = free[2], ["8003"] = free[3] }
     servers, players, points, home = {}, {}, {}, nil
   end)
   after_each(function()
@@ -148,9 +148,9 @@ describe("doc/hubs/hub_tutorial.md", function()
       servers[port] = os_process.script(script,
         { args = { name, tostring(ports[port]) }, env = env, cwd = "examples/lobby" })
       servers[port]:expect "^http"
-    elseif command == "kill $!\n" then
+    elseif command == "kill $!" then
       end_server("8002", "term")
-    elseif command == "kill -9 $!\n" then
+    elseif command == "kill -9 $!" then
       end_server("8002", "kill")
     end
   end
@@ -237,6 +237,7 @@ describe("doc/hubs/hub_tutorial.md", function()
 
   it("has a server that loses nothing while a node comes and goes", function()
     run "lua5.4 lobby.lua one 8001"
+    run "lua5.4 lobby.lua three 8003 &"
     run "lua5.4 lobby.lua two 8002 &"
     local crowd = os_process.lua(PLAYERS, { args = { tostring(ports["8001"]) } })
     crowd:expect("^two@", MS)
@@ -245,8 +246,7 @@ describe("doc/hubs/hub_tutorial.md", function()
     run "lua5.4 lobby.lua two 8002 &"
     assert.same({ code = 0 }, crowd:wait(MS), crowd.errors)
     logs.assert_empty(crowd.errors)
-    end_server("8002", "term")
-    end_server("8001", "term")
+    for _, port in ipairs { "8003", "8002", "8001" } do end_server(port, "term") end
   end)
 
   it("shows what happens", function()
@@ -256,7 +256,7 @@ describe("doc/hubs/hub_tutorial.md", function()
       local port, lobby, name = prose:match "Open <http://127%.0%.0%.1:(%d+)>.-`(%l+)` as `(%l+)`"
       if name then enter(port, lobby, name) end
       if language == "sh" then
-        run(text)
+        for command in text:gmatch "[^\n]+" do run(command) end
       elseif language == "console" then
         look(text)
       elseif language == "text" then
@@ -269,6 +269,6 @@ describe("doc/hubs/hub_tutorial.md", function()
     enter("8001", "friends", "<b>bo</b>")
     players.ann.page:type("#text", "<i>hello</i> &amp;\n")
     shows("ann", "ann: <i>hello</i> &amp;\n", "ann: 3\n<b>bo</b>: 0\n")
-    end_server("8001", "term")
+    for _, port in ipairs { "8003", "8001" } do end_server(port, "term") end
   end)
 end)
