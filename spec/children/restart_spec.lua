@@ -233,7 +233,8 @@ describe("restart_child", function()
     it("gives its spec to a " .. kind .. " child behind a partition, after the heal", function()
       for side = 1, 3 do
         local cluster <close> = partition(replicas, side)
-        assert(cluster[side]:run(restart, "CHF"))
+        local restarter = replicas and side or (side + 1) % 3 + 1 -- a durable child needs the majority
+        assert(cluster[restarter]:run(restart, "CHF"))
         local sum = cluster[side % 3 + 1]:run(deposit)
         cluster:heal()
         cluster:sleep(60000)
@@ -246,6 +247,18 @@ describe("restart_child", function()
       end
     end)
   end
+
+  it("waits for a majority to restart a durable child, and loses none of that side's writes", function()
+    for side = 1, 3 do
+      local cluster <close> = partition(false, side)
+      local _, err = cluster[side]:run(restart, "CHF", 5000)
+      assert.matches("^timeout: .*children that save wait for", tostring(err))
+      local sum = cluster[side % 3 + 1]:run(deposit)
+      cluster:heal()
+      cluster:sleep(60000)
+      assert.equal(sum, cluster[side]:run(balance).sum)
+    end
+  end)
 
   local function restart_with_new_code()
     package.loaded.wallet2 = package.loaded.wallet
@@ -278,10 +291,12 @@ describe("restart_child", function()
       local cluster <close> = new_cluster(replicas, FIRST_SEED)
       cluster[1]:run(open)
       cluster:add():run(function() assert(phub.start_link { hub_id = "h" }) end) -- lacks the module, and knows the spec
+      cluster:add():run(setup, replicas)
       cluster:settle()
-      cluster:cut({ 1, 2 }, { 3, 4 })
+      cluster:cut({ 1, 2, 5 }, { 3, 4 })
       cluster:sleep(60000)
-      assert(cluster[3]:run(restart, "CHF"))
+      local _, err = cluster[3]:run(restart, "CHF", 5000)
+      assert.equal(not replicas and "timeout" or nil, err and err.code) -- a durable child cannot start there
       local sum = cluster[1]:run(deposit)
       cluster:sleep(1000)
       cluster[3]:kill()

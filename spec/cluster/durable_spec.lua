@@ -41,6 +41,10 @@ describe("a durable child", function()
       end
       return true
     end)
+    if #live > 1 then return end
+    for _, other in ipairs(c) do -- the last node is no majority
+      if other ~= live[1] then live[1]:eval("assert(phub.node.forget(...))", other.name) end
+    end
   end
 
   local function runs_on(id)

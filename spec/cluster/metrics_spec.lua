@@ -100,7 +100,7 @@ describe("operating a cluster", function()
     p:wait()
   end)
 
-  it("measures a commit for each change of a durable state", function()
+  it("measures a commit for each call to a durable child, since a read checks the fence", function()
     start_watched()
     local function commits(message)
       c[1]:eval([[
@@ -112,7 +112,7 @@ describe("operating a cluster", function()
     end
     local before = commits "args"
     assert.equal(before + 5, commits { "add", 1 })
-    assert.equal(before + 5, commits "args")
+    assert.equal(before + 10, commits "args")
   end)
 
   it("writes what promtool accepts, whatever a hub is called, and all that the alert rules use", function()
@@ -164,7 +164,7 @@ describe("operating a cluster", function()
     local samples = scrape()
     assert.same({ 1, 1 }, { samples.phub_missing_nodes, samples['phub_hub_missing_nodes{hub="h"}'] })
     assert.equal(200, (select(2, get "/ready")))
-    assert.matches("hub h: waits for the storage of b@127.0.0.1", select(2, ask "status"), 1, true)
+    assert.matches("hub h: all children wait for b@127.0.0.1, whose storage", select(2, ask "status"), 1, true)
     assert.same({ 1, "phub: no node in view knows of b@127.0.0.2; hub h waits for b@127.0.0.1\n" },
       { ask("forget", "b@127.0.0.2") })
     assert.same({ 0, '{"node":"b@127.0.0.1"}\n' }, { ask("forget", "b@127.0.0.1", "--json") })

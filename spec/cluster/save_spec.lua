@@ -32,8 +32,13 @@ describe("process.save", function()
     c[1]:eval(START, how, durable)
   end
 
+  -- The last node is no majority, so its operator forgets the others.
   local function kill(node)
     node:kill()
+    local live = c:live()
+    for _, other in ipairs(#live == 1 and c or {}) do
+      if other ~= live[1] then live[1]:eval("phub.process.sleep(100) assert(phub.node.forget(...))", other.name) end
+    end
     c:settle()
     c:live()[1]:eval "phub.process.sleep(100)"
   end

@@ -92,9 +92,10 @@ describe("hubs with storages", function()
     local first = boot(1)
     boot(2)
     c:settle()
-    first.process:expect_error("all children wait for nodes whose storage .*: " .. c[3].name:gsub("%p", "%%%0"))
-    assert.equal("waits until the nodes are back whose storage may know more; start or forget " .. c[3].name,
-      first:eval "local why = require 'phub.inspect.why' return why.text(why.of({ 'h' }, 'c1')[1])")
+    first.process:expect_error("all children wait for " .. c[3].name:gsub("%p", "%%%0") .. ", whose storage")
+    local why = first:eval "local why = require 'phub.inspect.why' return why.text(why.of({ 'h' }, 'c1')[1])"
+    assert.matches("waits for its state; all children wait for " .. c[3].name, why, 1, true)
+    assert.matches("`phub forget " .. c[3].name, why, 1, true)
     first:eval("assert(phub.node.forget(...))", c[3].name)
     assert.same({ 2, 2 }, add(first))
   end)
@@ -166,12 +167,23 @@ describe("hubs with storages", function()
       disks[2]))
   end)
 
-  it("answer with an error while no disk has room, and go on afterwards", function()
-    local function limit(node, bytes)
-      local command = ("prlimit --pid %d --fsize=%s:"):format(node.process.pid, bytes)
-      assert.equal(0, os_process.sh(command, nil, { env = { LD_PRELOAD = false } }).code)
-    end
+  local function limit(node, bytes)
+    local command = ("prlimit --pid %d --fsize=%s:"):format(node.process.pid, bytes)
+    assert.equal(0, os_process.sh(command, nil, { env = { LD_PRELOAD = false } }).code)
+  end
+
+  it("wait while one of two disks is full, and say so", function()
     start(2)
+    limit(c[1], 1)
+    local CALL = "return tostring(select(2, phub.call('h', 'c1', 'add', 1000)))"
+    local words = "children that save wait for " .. c[1].name .. ", whose storage cannot be written"
+    eventually(function() return c[2]:eval(CALL):find(words, 1, true) end)
+    limit(c[1], "unlimited")
+    assert.equal(2, add(c[2])[1])
+  end)
+
+  it("answer with an error while no disk has room, and go on afterwards", function()
+    start(3)
     limit(c[1], 1)
     assert.same({ 2, 2 }, add(c[1]))
     local FAILING = "return phub.metrics().failing_storages"
@@ -182,8 +194,8 @@ describe("hubs with storages", function()
     })
     assert.equal(1, status:wait().code)
     assert.matches("hub h: its storage cannot be written (storage_full)", status.out, 1, true)
-    assert.matches("its largest children are c1 .*phub ps %-%-stored", status.out)
-    limit(c[2], 1)
+    assert.matches("its largest children are c%d+ .*phub ps %-%-stored", status.out)
+    for i = 2, 3 do limit(c[i], 1) end
     for _, node in ipairs(c) do
       local called, started, known = node:eval [[
         local _, err = phub.call("h", "c1", "add")
@@ -195,12 +207,11 @@ describe("hubs with storages", function()
     end
     assert.equal(1, c[1]:logged "its storage cannot be written: .*File too large")
     for _, node in ipairs(c) do limit(node, "unlimited") end
-    assert.equal(4, c[1]:eval "return assert(phub.call('h', 'c1', 'state')).n")
+    assert.equal(5, c[1]:eval "return assert(phub.call('h', 'c1', 'state', 60000)).n")
     eventually(function() return c[1]:eval "return true" and c[1]:logged "its storage is written again" == 1 end)
     assert.equal(0, c[1]:eval(FAILING))
     power_cut()
-    boot(1)
-    boot(2)
-    assert.same({ 3, 5 }, add(c[3]))
+    for disk = 1, 3 do boot(disk) end
+    assert.same({ 3, 6 }, add(c[4]))
   end)
 end)

@@ -77,28 +77,24 @@ describe("an acknowledged write", function()
   end)
 end)
 
-describe("a state that an instance takes over after a partition", function()
-  it("is saved", function()
+describe("a node without a copy", function()
+  it("starts no fresh instance in a partition, and gets the state afterwards", function()
     local cluster <close> = cluster_of(3)
     assert.equal(100, cluster[1]:run(call, "ann", 100, nil, 4000))
     cluster[1]:run(fetch, "ann")
     cluster:settle()
-    assert.equal(100, cluster[1]:run(call, "ann", 0))
-    -- One of the other nodes has no copy, and starts the purse with a fresh state.
     cluster:cut({ 1 }, { 2, 3 })
     cluster:cut({ 2 }, { 3 })
     cluster:sleep(40000)
-    local fresh = cluster[2]:run(call, "ann", 0) == 0 and 2 or 3
-    local replica = 5 - fresh
-    assert.equal(0, cluster[fresh]:run(call, "ann", 0))
-    cluster[fresh]:run(fetch, "ann")
-    -- The older state has no running instance when the partition heals, so the fresh instance takes it over.
+    for i = 2, 3 do assert.same({ false, "timeout" }, { cluster[i]:run(call, "ann", 0) }) end
     cluster[1]:kill()
-    cluster[replica]:run(crash, "ann")
     cluster:heal()
     cluster:sleep(60000)
-    cluster[fresh]:run(crash, "ann")
-    assert.equal(100, cluster[fresh]:run(call, "ann", 0))
+    for i = 2, 3 do
+      cluster[i]:run(fetch, "ann")
+      cluster[i]:run(crash, "ann")
+      assert.equal(100, cluster[i]:run(call, "ann", 0))
+    end
   end)
 end)
 

@@ -245,39 +245,24 @@ describe("a durable server with a state_version", function()
 end)
 
 describe("the two sides of a partition with different state versions", function()
-  local function merge(field)
-    return function(state, other)
-      state[field], state.by = math.max(state[field], other[field]), state.by or {}
-      for name in pairs(other.by or {}) do state.by[name] = true end
-    end
-  end
-  local function sign(state, name)
-    state.by = state.by or {}
-    state.by[name] = true
-    return state.by
-  end
-
-  it("merge in the newer version, whichever side continues", function()
-    local sides, tried = {}, 0
-    testing.seeds(100, function() -- the seed decides which side continues
-      tried = tried + 1
-      if tried > 8 and sides.old and sides.new then return end
-      local cluster <close> = cluster_of({ 1, 1 }, { handle_call = sign, alter_handover_state = merge "euros" })
-      cluster[1]:run(add, "w", "before")
-      cluster:cut({ 1 }, { 2 })
+  for _, upgraded in ipairs { "majority", "minority" } do
+    it("keep the majority's writes, if the " .. upgraded .. " has the newer code", function()
+      local cluster <close> = cluster_of { 1, 1, 1 }
+      cluster[1]:run(add, "w", 7)
+      assert(cluster[1]:run(function() return phub.migrate_child("h", "w", phub.node.self()) end))
+      cluster:settle()
+      cluster:cut({ 1 }, { 2, 3 })
       cluster:sleep(30000)
-      assert(cluster[2]:run(reload, 2, { handle_call = sign, alter_handover_state = merge "cents" }))
-      assert(cluster[1]:run(add, "w", "old"))
-      assert(cluster[2]:run(add, "w", "new"))
+      for _, i in ipairs(upgraded == "majority" and { 2, 3 } or { 1 }) do cluster[i]:run(reload, 2) end
+      assert.is_nil(cluster[1]:run(add, "w", 100))
+      assert.equal(8, cluster[2]:run(add, "w", 1))
       cluster:heal()
       cluster:sleep(60000)
-      assert.same({ before = true, old = true, new = true }, cluster[1]:run(add, "w", "before"))
-      assert.equal(cluster[2].name, select(3, cluster[1]:run(releases.why, "w")))
+      local balance = cluster[1]:run(add, "w", 0)
+      assert(balance == 8 or balance == 108, balance) -- the call that timed out may have waited in a mailbox
       assert.not_matches("is dropped", cluster:log())
-      sides[cluster:log():find "only newer code" and "old" or "new"] = true
     end)
-    assert.same({ old = true, new = true }, sides)
-  end)
+  end
 end)
 
 describe("a child that moves with its state", function()

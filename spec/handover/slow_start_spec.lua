@@ -449,10 +449,10 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
           return sum
         end
         local cluster <close> = testing.cluster { nodes = 0, seed = seed }
-        for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0) end
+        for _ = 1, 3 do cluster:add():run(setup, 1, migration, 0) end
         cluster:settle()
         cluster[1]:run(increment, CHILDREN)
-        cluster[2]:run(set_alter, 8000)
+        for i = 2, 3 do cluster[i]:run(set_alter, 8000) end
         cluster[1]:kill()
         cluster:sleep(30000)
         assert.equal(2 * CHILDREN, cluster[2]:run(increment, CHILDREN))

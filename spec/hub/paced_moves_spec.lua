@@ -68,7 +68,8 @@ describe("the moves of children", function()
       local link_ms = count_moved(cluster, children) / 2 * bytes * NS_PER_BYTE / 1e6
       local longest = cluster[1]:run(function() return _G.LONGEST end)
       assert(link_ms > 3000, link_ms)
-      assert(longest < link_ms / 3, ("a call has waited for %.0f of %.0f ms"):format(longest, link_ms))
+      local replica_ms = kind == "durable" and bytes * NS_PER_BYTE / 1e6 or 0 -- a read may queue behind one copy
+      assert(longest < link_ms / 3 + replica_ms, ("a call has waited for %.0f of %.0f ms"):format(longest, link_ms))
       assert(ms < 3 * link_ms, ("the moves have taken %.0f ms instead of %.0f"):format(ms, link_ms))
     end)
   end
