@@ -198,6 +198,21 @@ describe("a call names", function()
     assert_contains(words_of(cluster[1]), text)
   end)
 
+  it("a member that may not found the cluster, which names the nodes that it misses", function()
+    local join = {}
+    local cluster <close> = start(1, nil, join)
+    for i = 1, 5 do join[i] = name(i) end
+    cluster:add()
+    cluster:sleep(20000)
+    local named = 0
+    for i = 1, BOOKS do
+      local text = error_of_call(cluster[1], "b" .. i)
+      named = named + (text:find("wait for " .. name(2) .. " to agree to found the cluster", 1, true) and 1 or 0)
+    end
+    assert.equal(BOOKS, named)
+    assert_contains(("wait for %s, %s, %s, which may"):format(name(3), name(4), name(5)), words_of(cluster[2]))
+  end)
+
   it("how many members the founding needs", function()
     local cluster <close> = start(2, { founding_size = 3 }, { name(1), name(2), name(3) })
     local text = error_of_call(cluster[1], "b")

@@ -15,6 +15,7 @@ typedef enum cause {
   STORAGES,   /* after a full outage, no child runs before the others are back */
   FOUNDERS,   /* there is no cluster, and fewer members than `founding_size` */
   FOUNDING,   /* there is no cluster, and the absent nodes may have one */
+  OBJECTORS,  /* there is no cluster, and other members may not found one */
   MAJORITY,   /* the present voters are too few */
   DISKS,      /* too few of them can store a claim */
   COPIES,     /* absent nodes may have the latest state of some child */
@@ -48,6 +49,9 @@ static bool awaits_peer(const finding *f, const ph_peer *p) {
   case FOUNDING:
   case OLD_LOST:
     return p->lost && is_absent(p);
+  case OBJECTORS:
+    return p != f->hub->durable.peers.self && p->member &&
+           !(p->status.flags & (PH_MAY_FOUND | PH_AWAITS_JOIN));
   case MAJORITY:
     return p->voter && is_absent(p);
   case DISKS:
@@ -103,6 +107,8 @@ static bool lacks_voters(const ph_hub *h) {
 static cause cause_of_claims(const ph_hub *h) {
   if (ph__lacks_founders(h)) return FOUNDERS;
   if (h->durable.cluster.lacks_majority) return FOUNDING;
+  bool would_found = !h->durable.cluster.id && h->durable.founding.flags & PH_MAY_FOUND;
+  if (would_found && has_name(h, OBJECTORS, NULL)) return OBJECTORS;
   if (lacks_voters(h)) return MAJORITY;
   if (ph__is_strict(h) && !ph__can_store_claims(h)) return DISKS;
   return NONE;
@@ -112,7 +118,7 @@ static cause cause_of_hub(const ph_hub *h) {
   bool awaits_copies = ph_hub_awaited(h, NULL) != NULL;
   if (ph__restores(h) && (awaits_copies || ph__company_waits(h))) return STORAGES;
   cause of_claims = cause_of_claims(h);
-  if (of_claims == FOUNDERS) return FOUNDERS;
+  if (of_claims == FOUNDERS || of_claims == FOUNDING) return of_claims; /* for any member's claim */
   /* A hub without a quorum has stopped its children, and so has no claims. */
   bool has_claimant = h->durable.writers.claiming || ph__partitioned(&h->self);
   if (of_claims != NONE && (has_claimant || awaits_copies)) return of_claims;
@@ -188,6 +194,9 @@ static void write_cause(const finding *f, const char *names, char out[CAUSE_BYTE
   case FOUNDING:
     format = "children that save wait for %s, which may already have their states";
     break;
+  case OBJECTORS:
+    format = "children that save wait for %s to agree to found the cluster";
+    break;
   case DISKS:
     format = "children that save wait for %s, whose storage cannot be written";
     break;
@@ -215,6 +224,8 @@ static const char *fixed_advice(cause c) {
   case FOUNDERS:
     return "Start the other nodes, and check `join` and the cluster size. Only the first start "
            "needs all nodes.";
+  case OBJECTORS:
+    return "Run `phub status`, which names the nodes that are missing there.";
   case DISKS:
     return "Free some space there, or replace the disk.";
   case SILENCE:
@@ -300,7 +311,8 @@ bool ph__blockage_log(const ph_hub *h) {
 /* A hub without a quorum logs by its own schedule: see quorum/partition.c. */
 uint64_t ph__blockage_run(ph_hub *h) {
   uint64_t *log_at = &h->blockage_log_at;
-  bool may_wait = h->durable.writers.claiming || ph__company_waits(h);
+  bool may_wait =
+      h->durable.writers.claiming || h->durable.cluster.lacks_majority || ph__company_waits(h);
   if (!may_wait) {
     *log_at = 0;
     return PH_NEVER;
