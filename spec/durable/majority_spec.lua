@@ -273,6 +273,21 @@ describe("durable children after a full stop", function()
   end)
 end)
 
+describe("durable children in three zones", function()
+  it("go on without an operator when one zone is lost", function()
+    for _, zone in ipairs { "a", "b", "c" } do
+      local cluster <close> = testing.cluster { nodes = 6, zones = { "a", "b", "c" }, seed = SEED,
+        setup = { "spec.support.books", "start_hub", { { folder = folders.new() } } } }
+      local ledger = new_ledger()
+      ledger.serves(cluster[1])
+      cluster:settle()
+      for _, node in ipairs(cluster:zone(zone)) do node:kill() end
+      cluster:sleep(10000)
+      ledger.serves(cluster[zone == "a" and 2 or 1])
+    end
+  end)
+end)
+
 describe("the first start", function()
   local function start_some(present, listed, options)
     local join = {}

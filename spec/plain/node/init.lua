@@ -161,6 +161,11 @@ function node.reconnect()
   end
 end
 
+--- As an operator does when `join` names nodes that never start. No cluster is founded without a majority of them.
+function node.forget_unused(nodes)
+  for i = nodes + 1, #program.plan.names do phub.node.forget(program.plan.names[i]) end
+end
+
 local function find_unlisted(hub_id, registry)
   for pid in pairs(children.instances) do
     local child = process.alive(pid) and process.info(pid).child
