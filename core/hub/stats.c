@@ -104,5 +104,8 @@ bool ph_node_remembers(ph_node *n, const char *name, size_t len) {
     if (ph_same(n->sys.nodes[i]->name, n->sys.nodes[i]->name_len, name, len)) return true;
   PH_EACH(ph_hub, h, &n->hubs, all)
     if (remembers(h, name, len)) return true;
+  const char *target;
+  for (size_t i = 0; (target = ph_node_silent_target(n, i)); i++)
+    if (ph_same(target, strlen(target), name, len)) return true;
   return false;
 }

@@ -83,7 +83,8 @@ const char *ph_hub_keeps_losing(const ph_hub *h);
 /* The next node that has a vote under majority_quorum and does not run the hub in view, in no
  * order. `it` begins as 0. False: there is no other. */
 bool ph_hub_missing_voter(ph_hub *h, ph_index_iter *it, ph_key *name);
-/* Has this node been connected to a node of that name, or does one of its hubs remember one? */
+/* Has this node been connected to a node of that name, does one of its hubs remember one, or does
+ * `join` name one in vain? */
 bool ph_node_remembers(ph_node *n, const char *name, size_t len);
 
 #endif

@@ -196,6 +196,15 @@ describe("a call names", function()
     local text = error_of_call(cluster[1], "b")
     assert_contains(("wait for %s, %s, which may already have their states"):format(name(2), name(3)), text)
     assert_contains(words_of(cluster[1]), text)
+    cluster:sleep(60000)
+    for i = 2, 3 do assert.equal(0, (simulated_command(cluster[1], { "forget", name(i) }))) end
+    assert(on(cluster[1], "order", "b", "durable", "first"))
+  end)
+
+  it("an address in `join`, but not as a node to forget", function()
+    local cluster <close> = start(1, nil, { "nowhere:4000" })
+    local text = error_of_call(cluster[1], "b")
+    assert.matches("wait for nowhere:4000, .*`phub forget NODE`, or remove it from `join`", text)
   end)
 
   it("a member that may not found the cluster, which names the nodes that it misses", function()
@@ -211,6 +220,9 @@ describe("a call names", function()
     end
     assert.equal(BOOKS, named)
     assert_contains(("wait for %s, %s, %s, which may"):format(name(3), name(4), name(5)), words_of(cluster[2]))
+    cluster:sleep(60000)
+    for i = 3, 5 do assert.equal(0, (simulated_command(cluster[1], { "forget", name(i) }))) end
+    assert(on(cluster[1], "order", "b", "durable", "first"))
   end)
 
   it("how many members the founding needs", function()

@@ -247,10 +247,13 @@ static void write_advice(cause c, const char *name, char *out, size_t size) {
     return;
   }
   bool founds = c == FOUNDING;
-  snprintf(out, size, "Start %s, or repair the network. If %s %s, run `phub forget %s`%s.",
+  bool is_node_name =
+      name && strchr(name, '@') && !strchr(name, ':'); /* `join` has addresses too */
+  snprintf(out, size, "Start %s, or repair the network. If %s %s, run `phub forget %s`, %s.",
            name ? "that node" : "those nodes", name ? "it" : "one",
-           founds ? "is not running and has no data" : "is gone for good", name ? name : "NODE",
-           founds ? "" : ", which gives up what only that node had");
+           founds ? "is not running and has no data" : "is gone for good",
+           is_node_name ? name : "NODE",
+           founds ? "or remove it from `join`" : "which gives up what only that node had");
 }
 
 static const char *kind_of(cause c) {

@@ -64,7 +64,7 @@ metrics.TOTALS = {
   { "hubs", "gauge", "Hubs of this node." },
   { "partitioned_hubs", "gauge", "Those of them that have no quorum, so that their children do not run here." },
   { "failing_storages", "gauge", "Storages of these hubs that cannot be written." },
-  { "missing_nodes", "gauge", "Nodes that are down, and for whose storage children wait; summed over the hubs." },
+  { "missing_nodes", "gauge", "Nodes that are down, and for which children wait; summed over the hubs." },
   { "children", "gauge", "Children that should run in these hubs, on any node." },
   { "local_children", "gauge", "Those of them that this node runs or is about to start." },
   { "waiting_children", "gauge", "Those of them that have failed and wait for their next start." },

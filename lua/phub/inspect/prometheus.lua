@@ -23,7 +23,7 @@ local HUB_GAUGES = {
   { "children", "children", "Children that should run in the hub, on any node." },
   { "local_children", "local_children", "Children that this node runs or is about to start." },
   { "nodes", "nodes", "Nodes in view that may run children of the hub." },
-  { "missing_nodes", "missing_nodes", "Nodes that are down, and for whose storage children wait." },
+  { "missing_nodes", "missing_nodes", "Nodes that are down, and for which children wait." },
   { "single_copy_states", "single_copy_states", "Saved states with only one copy, although there are other members." },
   { "partitioned", "partitioned", "1 if the hub has no quorum on this node." },
   { "storage_failing", "storage_failing", "1 if the hub cannot write its storage on this node." },
