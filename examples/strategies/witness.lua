@@ -2,6 +2,7 @@
 -- reach the witness keeps running, and the other one stops its children.
 --
 -- If both nodes can reach the witness, there is no partition, because phub relays their messages through the witness.
+-- The witness has no vote for saved states, so durable children need both nodes.
 local phub = require "phub"
 
 local witness = { name = "witness", version = 1, options = { node = "witness@127.0.0.1" } }
