@@ -7,9 +7,9 @@
  *
  * The cluster machine dials by itself; here it is only asked for the outcome.
  *
- * Apart from that wait, this module tracks which targets have ever answered, and implements
- * ph_node_all_joined and ph_node_joins. A target at which no node has come up is probed with a
- * connect, but only while ph_node_all_joined is polled. */
+ * Apart from that wait, this module tracks which targets have ever answered and which of those are
+ * lost, and implements ph_join_hooks. A silent target is probed with a connect, but only while it
+ * is polled. */
 #ifndef PH_JOIN_H
 #define PH_JOIN_H
 

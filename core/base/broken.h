@@ -176,6 +176,32 @@
     "two majorities commit writes") \
   X(PURGE, "a node with an older roster keeps its table", "a stopped child comes back") \
   X(FOUND, "founding does not wait for the join list", "an empty node answers from a fresh state") \
+  X(DEFAULT_ROSTER, "only a quorum strategy has a roster", "both sides of a partition write") \
+  X(LAST_VOTER, "a roster keeps a member that leaves the last one alone", \
+    "children wait after a graceful stop") \
+  X(OWN_DENIALS, "every hub with a roster denies only with a majority", \
+    "a request for a plain child times out") \
+  X(TWO_SAVERS, "one of two starts ends before their claims are known", "a saved value is lost") \
+  X(MISSED_SAVE, "a start that ends without a tombstone reports nothing", \
+    "a saved value is lost silently") \
+  X(ROSTER_KEEPS_ENDS, "a forgotten node's ended starts are forgotten, though there is a roster", \
+    "a stopped child runs") \
+  X(SILENT_TARGETS, "silent targets of the join list do not count against a majority", \
+    "a restarted node founds a second cluster") \
+  X(LOST_MEMBERS, "lost members do not count against a majority", \
+    "both sides of a partition found a cluster") \
+  X(KEEP_LOST, "a minority gives lost members up", "both sides of a partition found a cluster") \
+  X(FOUND_AGAIN, "a minority replaces a lost founder", "an acknowledged write is dropped") \
+  X(OLD_ABSENT, "an absent member of 0.9.0 does not count", "two clusters refuse each other") \
+  X(SWITCH_LOST, "the switch to a roster waits for no lost member", "a fork is not merged") \
+  X(SWITCH_AGREED, "one node decides on the switch to a roster", "a fork is not merged") \
+  X(SWITCH_MERGES, "the switch to a roster waits for no merge", "a fork is not merged") \
+  X(SWITCH_MAJORITY, "a minority switches to a roster", "one cluster has two rosters") \
+  X(SWITCH_FORKS, "the switch to a roster ignores unmerged forks", "a fork is lost silently") \
+  X(SWITCH_MISSED, "a node that has missed the switch drops its retired copies", \
+    "a fork is lost silently") \
+  X(SWITCH_MISSED_OLD, "a node of 0.9.0 that has missed the switch keeps its id", \
+    "a fork is lost silently") \
   X(CLUSTER, "members of different clusters admit each other", "a cluster loses its child") \
   X(CHOICE, "a new node enters the first of two clusters that greets it", \
     "a rolling restart loses all states") \

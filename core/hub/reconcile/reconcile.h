@@ -10,7 +10,7 @@
 typedef struct ph_reconcile {
   bool all_due;     /* all children are to be checked again, once the view is agreed */
   ph_cursor scan;   /* own facts that remain to be checked after a change of the ring */
-  size_t look_from; /* the next bucket to search for children that lack an instance */
+  size_t look_from; /* the next bucket for look_for_lacks */
   size_t undecided; /* so many rows at the front of registry.undecided remain to be marked dirty */
 } ph_reconcile;
 

@@ -16,6 +16,7 @@
 enum {
   UNNAMED_MS = 600000, /* so long an absent peer is kept that nothing names */
   AWAIT_ORIGINAL_MS = 10000,
+  LOST_MOST = 1024, /* without a cluster: more than any minority outnumbers */
   FORGOTTEN_MOST = 256,
   REPLACED_MOST = 64, /* for older ones, see was_replaced in status.c */
   LISTED_MOST = 1 << 16
@@ -41,6 +42,24 @@ static bool is_recently_replaced(const ph_peer *p, size_t *left) {
   return is_replaced(p) && (*left)-- <= REPLACED_MOST;
 }
 
+/* Without voters, only the lost peers tell a minority that it is one. The majority gives them up,
+ * so that the crashes of years do not add up. */
+static bool may_give_up_lost(const ph_hub *h) {
+  if (ph__is_strict(h) || PH_BROKEN(KEEP_LOST)) return true;
+  return h->view.agreed && ph__outnumbers_absent(h);
+}
+
+void ph__lost_peers_sweep(ph_hub *h) {
+  size_t lost = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) lost += ph__is_lost(p);
+  bool gives_up = lost > 0 && may_give_up_lost(h);
+  PH_EACH_SAFE(ph_peer, p, &h->durable.peers.all, all) {
+    if (p->member || !p->lost || p->life == PH_PEER_FORGOTTEN) continue;
+    bool has_expired = gives_up && ph_now(h->env) - p->named_at >= PH_MS(UNNAMED_MS);
+    if (ph__is_dead(p) || lost-- > LOST_MOST || has_expired) ph__peer_drop(h, p);
+  }
+}
+
 void ph__peers_sweep(ph_hub *h) {
   const ph_peers *all = &h->durable.peers;
   size_t absent = 0, forgotten = 0;
@@ -56,7 +75,9 @@ void ph__peers_sweep(ph_hub *h) {
     ph__peer_swept(p, is_needed || ph__claims_naming(h, p->status.id) > 0, now);
   }
   size_t replaced = count_replaced(h);
+  bool keeps_lost = !may_give_up_lost(h);
   PH_EACH_SAFE(ph_peer, p, &all->all, all) {
+    if (keeps_lost && ph__is_lost(p)) continue;
     bool has_expired = now - p->named_at >= PH_MS(UNNAMED_MS);
     if (has_expired && ph__is_dead(p)) ph__peer_expire_release(p);
     if (is_recently_replaced(p, &replaced)) continue;

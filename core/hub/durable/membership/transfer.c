@@ -154,12 +154,9 @@ void ph__transfer_look(ph_hub *h) {
 
 /* ---- Taking the answer in */
 
-/* A copy that was written without a roster may be a fork that the others have never seen. */
 static void drop_claim(ph_hub *h, ph_reg *reg, ph_claim *c, const ph_epoch *floor) {
-  ph_copy *copy = ph__copy_find(reg, c->epoch);
   bool is_retired = floor && ph__epoch_compare(c->epoch, *floor) < 0;
-  if (copy && ph__has_state(copy) && !is_retired && ph__roster_size(h) == 0)
-    ph__copy_set_kind(h, copy, PH_COPY_CONTESTED);
+  if (!ph__is_strict(h)) ph__contest_unknown_copy(h, reg, c, is_retired);
   ph__claim_drop(h, reg, c);
 }
 

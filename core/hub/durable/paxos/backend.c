@@ -97,7 +97,7 @@ static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
     return changed;
   }
   if (marks) set_lineage(h, w, lineage);
-  if (!x->restores) own->may_be_fork = h->durable.peers.may_be_split && ph__roster_size(h) == 0;
+  if (!x->restores) own->may_be_fork = ph__may_be_split(h, own);
   if (!PH_BROKEN(MARK)) (void)ph__copy_mark(h, own, 0);
   if (!had_state) ph__writer_forbid_patch(w);
   if (x->changes.n == 0) return 1;

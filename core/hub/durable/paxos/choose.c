@@ -13,6 +13,7 @@ typedef struct choice {
   bool strict;
   ph_copy *base;      /* NULL: the register is empty */
   ph_copy *demoted;   /* the base, if that is an import which keeps its lineage */
+  ph_copy *voided;    /* the highest copy, if its start has ended */
   ph_lineage lineage; /* of the base; grows by the claims that are settled */
   bool waits, blocked, lost;
   bool has_read_error; /* which may pass, so the claim is repeated */
@@ -330,6 +331,16 @@ static bool is_void(const choice *x, const ph_copy *c) {
   return c->kind == PH_COPY_TOMBSTONE || (!is_durable && ph__is_obsolete(x->h, x->reg, c->num));
 }
 
+/* The minority of a partition can stop a child whose first save it has missed, and then writes no
+ * tombstone. The child may have saved after that stop. */
+static void report_void(const choice *x, ph_copy *c) {
+  if (!ph__has_state(c) || !c->may_be_fork || PH_BROKEN(MISSED_SAVE)) return;
+  ph_bytes *state = ph__copy_read(x->h, c);
+  ph__report_dropped(x->h, x->reg->row, state,
+                     "its start was ended by a node that had not reached this one");
+  ph_bytes_unref(x->h->env, state);
+}
+
 static int collect_forks(const choice *x, ph_unmerged **out) {
   *out = NULL;
   if (x->strict || PH_BROKEN(FORKS)) return 0;
@@ -390,7 +401,7 @@ static void relabel(const choice *x, ph_copy *own, ph_bytes *lineage) {
   own->num = x->w->handle->num;
   own->version = 1;
   own->is_orphan = false;
-  own->may_be_fork &= h->durable.peers.may_be_split;
+  own->may_be_fork = own->may_be_fork && ph__may_be_split(h, own);
   if (own->kind != PH_COPY_TOMBSTONE) ph__copy_set_kind(h, own, PH_COPY_VALUE);
   ph__copy_changed(h, own);
 }
@@ -449,6 +460,7 @@ static int take_over(choice *x) {
     return PH_ENOMEM;
   }
   if (!x->strict) note_absorbed(x);
+  if (x->voided) report_void(x, x->voided);
   if (fresh) fresh->since = w->handle->since;
   if (fresh) ph__copy_keep(h, x->reg, fresh);
   if (x->base && !x->base->reg) take_offer(x, x->base);
@@ -479,10 +491,12 @@ void ph__claim_decide(ph_hub *h, ph_writer *w) {
   bool continues = w->own && (x.base == w->own || removed || PH_BROKEN(GO_ON));
   uint64_t cause = continues ? PH_CAUSE_PLAIN : deletion(&x);
   bool deleted = cause != PH_CAUSE_PLAIN;
-  if (continues)
+  if (continues) {
     x.base = w->own;
-  else if (deleted || (x.base && is_void(&x, x.base)))
+  } else if (deleted || (x.base && is_void(&x, x.base))) {
+    x.voided = x.strict && !deleted ? x.base : NULL;
     x.base = NULL;
+  }
   if (!x.base && !deleted) {
     x.base = best_import(&x);
     await_importers(&x, x.base != NULL);

@@ -35,7 +35,7 @@ void ph__peer_departs(ph_hub *h, ph_peer *p, bool is_lost) {
 
 static bool has_lost_peer(const ph_hub *h) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->lost && !p->member && !ph__is_dead(p)) return true;
+    if (ph__is_lost(p)) return true;
   return false;
 }
 
@@ -188,6 +188,12 @@ void ph__peer_expire_digest(ph_peer *p, uint64_t own_digest) {
 
 void ph__cluster_adopt(ph_hub *h, uint64_t id) {
   h->durable.cluster.id = id;
+}
+
+void ph__cluster_lacks_majority(ph_hub *h, bool lacks) {
+  if (h->durable.cluster.lacks_majority == lacks) return;
+  h->durable.cluster.lacks_majority = lacks;
+  ph__membership_changed(h);
 }
 
 void ph__cluster_use(ph_hub *h) {

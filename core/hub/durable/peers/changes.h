@@ -43,6 +43,7 @@ void ph__peer_expire_digest(ph_peer *p, uint64_t own_digest);
 /* ---- The cluster */
 /* id 0: none. Claims that this node has seen committed still count as a use. */
 void ph__cluster_adopt(ph_hub *h, uint64_t id);
+void ph__cluster_lacks_majority(ph_hub *h, bool lacks);
 /* Some node has committed a claim. */
 void ph__cluster_use(ph_hub *h);
 /* Its claims are gone. */

@@ -44,6 +44,7 @@ enum { /* likewise: see ph_load_step */
        PH_LOAD_IS_STORED = 1 << 30
 };
 
+enum { PH_MAY_SWITCH = 1 << 19 };      /* likewise: see membership/old_mode.c */
 enum { PH_IS_CATCHING_UP = 1 << 26 };  /* likewise: see ph_catch_up */
 enum { PH_MAY_LACK_COPIES = 1 << 27 }; /* likewise: see read_errors.c */
 
@@ -148,6 +149,11 @@ typedef struct ph_peers {
 
 static inline bool ph__is_dead(const ph_peer *p) {
   return p->life != PH_PEER_ALIVE;
+}
+
+/* It may be running behind a partition. */
+static inline bool ph__is_lost(const ph_peer *p) {
+  return p->lost && !p->member && !ph__is_dead(p);
 }
 
 static inline bool ph__has_horizon(const ph_peer *p) {

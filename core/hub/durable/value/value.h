@@ -73,7 +73,7 @@ typedef struct ph_copy {
   uint8_t kind;   /* ph_copy_kind */
   uint8_t health; /* ph_copy_health */
   bool is_orphan; /* its start has ended without a tombstone: unless it is merged, that is a loss */
-  bool may_be_fork;    /* without a roster, it was last changed while a peer was lost */
+  bool may_be_fork;    /* without a quorum strategy: last changed while a peer was lost */
   bool is_evicted;     /* it has a state, which only the storage keeps: see ph__copy_load */
   bool keeps_summary;  /* its stored record must describe `evicted`, whose records may be missing */
   bool is_loose;       /* the storage has records of it, but not the copy: see staging.c */
