@@ -17,12 +17,14 @@ enum {
   SC_NO_ANSWER = PH_ETIMEOUT
 };
 
-/* Strategies. The first two keep a roster of 3 or 5 while members are absent. With the third, every
- * side of a partition runs children, and only the register stands between two instances. */
+/* Strategies. The first two keep a roster of 3 or 5 while members are absent. With the others,
+ * every side of a partition runs children, and only the register stands between two instances. */
 #define SC_TWO_OF_THREE  "static_quorum quorum_size=2 startup_confirm=true"
 #define SC_THREE_OF_FIVE "static_quorum quorum_size=3 startup_confirm=true"
 #define SC_ANY_SIDE      "dynamic_quorum quorum_size=1"
-#define SC_NO_QUORUM     "divergence"
+#define SC_DEFAULT       "divergence"
+/* The same on nodes that pose as 0.9.0, until hs.releases_behind is reset. They have no roster. */
+#define SC_OLD_MODE "divergence in 0.9.0"
 
 typedef enum sc_storage { SC_MEMORY, SC_INTERVAL, SC_ALWAYS } sc_storage;
 

@@ -136,7 +136,7 @@ static int back_up_without_node_0(sc *s, bool merges) {
 static void a_backup_needs_the_node_that_may_have_a_fork(void **state) {
   (void)state;
   for (int merges = 0; merges < 2; merges++) {
-    sc *s = counting(3, SC_NO_QUORUM, SC_ALWAYS);
+    sc *s = counting(3, SC_OLD_MODE, SC_ALWAYS);
     assert_int_equal(back_up_without_node_0(s, merges), merges ? 0 : PH_ECONFLICT);
     if (!merges) assert_names(s, 0);
     sc_free(s);
@@ -259,7 +259,7 @@ static void the_snapshots_overlap_every_majority(void **state) {
 
 static void any_one_snapshot_may_be_left_out(void **state) {
   (void)state;
-  const char *strategies[] = {SC_TWO_OF_THREE, SC_NO_QUORUM}, *read[] = {"12", "02", "01"};
+  const char *strategies[] = {SC_TWO_OF_THREE, SC_OLD_MODE}, *read[] = {"12", "02", "01"};
   for (int i = 0; i < 12; i++) {
     sc *s = counting(3, strategies[i % 2], i < 6 ? SC_ALWAYS : SC_INTERVAL);
     int failing = i % 3;
@@ -391,7 +391,7 @@ static void an_old_copy_does_not_count_beside_a_later_import(void **state) {
 static void restored_nodes_refuse_a_survivor(void **state) {
   (void)state;
   for (int i = 0; i < 2; i++) {
-    sc *s = backed_up(i ? SC_NO_QUORUM : SC_TWO_OF_THREE);
+    sc *s = backed_up(i ? SC_OLD_MODE : SC_TWO_OF_THREE);
     restore(s, "01", IDENTITY);
     sc_restart(s, "201");
     assert_true(sc_call(s, 0, SC_READ, SC_SILENCE_MS) < 0);
@@ -483,7 +483,7 @@ static void empty_nodes_wait_for_the_founders(void **state) {
 
 static void a_single_founder_admits_empty_nodes(void **state) {
   (void)state;
-  sc *s = backed_up(SC_NO_QUORUM);
+  sc *s = backed_up(SC_OLD_MODE);
   restore(s, "2", IDENTITY);
   for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
   sc_restart(s, "012");
@@ -493,7 +493,7 @@ static void a_single_founder_admits_empty_nodes(void **state) {
 
 static void a_restored_cluster_refuses_the_original(void **state) {
   (void)state;
-  sc *s = backed_up(SC_NO_QUORUM);
+  sc *s = backed_up(SC_OLD_MODE);
   sc_restart(s, "012");
   assert_all_read(s, SAVED + 1);
   sc_crash(s, "2");
@@ -511,7 +511,7 @@ static void a_restored_cluster_refuses_the_original(void **state) {
 
 static void a_restore_into_running_nodes_refuses_a_survivor_too(void **state) {
   (void)state;
-  sc *s = backed_up(SC_NO_QUORUM);
+  sc *s = backed_up(SC_OLD_MODE);
   ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
   for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
   sc_restart(s, "01");
@@ -690,7 +690,7 @@ static void load(sc *s, const char *nodes) {
 static void marked_nodes_serve_nothing_until_all_have_loaded(void **state) {
   (void)state;
   for (int i = 0; i < 2; i++) {
-    sc *s = marked(i ? SC_NO_QUORUM : SC_TWO_OF_THREE, "012");
+    sc *s = marked(i ? SC_OLD_MODE : SC_TWO_OF_THREE, "012");
     load(s, "0");
     hs_ms(s->w, 100);
     sc_crash(s, "012");
@@ -727,7 +727,7 @@ static void a_loader_learns_of_the_end_from_a_member(void **state) {
 /* Node 2 hears nothing of the others' loads. They serve, and then get new directories in turn. */
 static void a_loader_does_not_condemn_the_successors_of_the_others(void **state) {
   (void)state;
-  sc *s = marked(SC_NO_QUORUM, "012");
+  sc *s = marked(SC_OLD_MODE, "012");
   load(s, "2");
   hs_ms(s->w, 100);
   sc_crash(s, "2");

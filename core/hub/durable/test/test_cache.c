@@ -110,7 +110,7 @@ static void check_reuse(sc *s, int node) {
 
 static void a_returning_owner_is_not_sent_its_records(void **state) {
   (void)state;
-  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_NO_QUORUM, SC_THREE_OF_FIVE};
+  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_OLD_MODE, SC_THREE_OF_FIVE};
   for (int i = 0; i < 12; i++) {
     sc_storage storage = i & 1 ? SC_ALWAYS : SC_INTERVAL;
     sc *s = begin(i < 8 ? 3 : 5, strategies[i / 4], storage, i & 2 ? SLEEP_AFTER_MS : 0);
@@ -136,7 +136,7 @@ static void a_former_second_is_not_sent_its_records(void **state) {
 static void a_node_that_has_crashed_is_not_sent_its_records(void **state) {
   (void)state;
   for (int i = 0; i < 2; i++) {
-    sc *s = begin(3, i ? SC_NO_QUORUM : SC_TWO_OF_THREE, SC_ALWAYS, SLEEP_AFTER_MS);
+    sc *s = begin(3, i ? SC_OLD_MODE : SC_TWO_OF_THREE, SC_ALWAYS, SLEEP_AFTER_MS);
     sc_crash(s, "0");
     hs_ms(s->w, SC_PATIENCE_MS);
     come_back(s, 0);
@@ -307,7 +307,7 @@ static bool has_fork(hs *w, void *s) {
 
 static void a_fork_is_merged_with_its_records(void **state) {
   (void)state;
-  sc *s = begin(3, SC_NO_QUORUM, SC_ALWAYS, SLEEP_AFTER_MS);
+  sc *s = begin(3, SC_OLD_MODE, SC_ALWAYS, SLEEP_AFTER_MS);
   leave(s, 0);
   sc_partition(s, "1|2");
   sc_await_view(s, "2");

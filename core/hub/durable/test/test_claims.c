@@ -19,7 +19,7 @@ static void a_reply_waits_for_the_second_node(void **state) {
 
 static void a_read_waits_for_earlier_writes(void **state) {
   (void)state;
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
   sc_blackhole(s, "0|12");

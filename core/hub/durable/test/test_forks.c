@@ -4,7 +4,7 @@
 
 /* Both sides continue from the count 1. Nodes 0 and 2 count to 10, and node 1 to 3. */
 static sc *with_a_fork(sc_storage storage) {
-  sc *s = sc_new(3, SC_NO_QUORUM, storage);
+  sc *s = sc_new(3, SC_OLD_MODE, storage);
   sc_found(s);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
   sc_start(s, 0);
@@ -102,7 +102,7 @@ static void a_fork_survives_an_owner_that_crashes_before_merging_it(void **state
 /* Slow links are no partition, so the two halves must not diverge. */
 static void a_claim_waits_for_all_members_in_view(void **state) {
   (void)state;
-  sc *s = sc_new(4, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(4, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   for (int a = 0; a < 2; a++)
     for (int b = 2; b < 4; b++) ph_memnet_delay(s->w->net, a, b, 50000, 50000);
@@ -116,7 +116,7 @@ static void a_claim_waits_for_all_members_in_view(void **state) {
 /* A pair that has answered a later claim is not needed again. */
 static void crashes_one_at_a_time_report_no_loss(void **state) {
   (void)state;
-  sc *s = sc_new(4, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(4, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
   sc_start(s, 0);
@@ -144,7 +144,7 @@ static void crash_without_last_write(sc *s, const char *nodes) {
 static void an_unacknowledged_write_is_no_fork(void **state) {
   (void)state;
   for (int writer = 0; writer < 2; writer++) {
-    sc *s = sc_new(3, SC_NO_QUORUM, SC_ALWAYS);
+    sc *s = sc_new(3, SC_OLD_MODE, SC_ALWAYS);
     sc_found(s);
     sc_start(s, 0);
     sc_count_to(s, 0, 0, 1);
@@ -171,7 +171,7 @@ static void an_unacknowledged_write_is_no_fork(void **state) {
  * counter. Only the second of the shorter fork is there when the partition heals. */
 static void a_fork_with_the_same_counter_is_merged(void **state) {
   (void)state;
-  sc *s = sc_new(4, SC_NO_QUORUM, SC_ALWAYS);
+  sc *s = sc_new(4, SC_OLD_MODE, SC_ALWAYS);
   sc_found(s);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
   sc_start(s, 0);
@@ -201,7 +201,7 @@ static void a_fork_with_the_same_counter_is_merged(void **state) {
  * for the latter does not show that the former is included. */
 static void a_forgotten_change_before_an_unacknowledged_one_is_reported(void **state) {
   (void)state;
-  sc *s = sc_new(1, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(1, SC_OLD_MODE, SC_MEMORY);
   const ph_env *env = s->w->n[0].hub->env;
   ph_epoch alone = {1, 7, 0}, unacknowledged = {2, 7, 8};
   for (int is_included = 0; is_included < 2; is_included++) {
@@ -226,7 +226,7 @@ static void an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork(vo
   (void)state;
   for (int variant = 0; variant < 4; variant++) {
     int writer = variant % 2;
-    sc *s = sc_new(4, SC_NO_QUORUM, SC_ALWAYS);
+    sc *s = sc_new(4, SC_OLD_MODE, SC_ALWAYS);
     sc_found(s);
     hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
     sc_start(s, 0);
@@ -263,7 +263,7 @@ static bool is_deleted(hs *w, void *handle) {
 /* Each handle has a start of its own, as when both sides of a partition have started the child. */
 static void a_stop_keeps_the_state_of_a_start_that_it_does_not_end(void **state) {
   (void)state;
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   sc_close(sc_put(s, 1, 0, 7, SC_PATIENCE_MS));
   sc_handle *stopped = sc_open(s, 0, 1);
@@ -276,7 +276,7 @@ static void a_stop_keeps_the_state_of_a_start_that_it_does_not_end(void **state)
 
 static void a_stop_reports_the_state_that_it_has_taken_from_a_live_start(void **state) {
   (void)state;
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   sc_close(sc_put(s, 1, 0, 7, SC_PATIENCE_MS));
   sc_handle *stopped = sc_put(s, 0, 1, 8, SC_PATIENCE_MS);
@@ -296,7 +296,7 @@ static bool is_being_deleted(hs *w, void *id) {
 static void a_start_that_the_other_side_may_have_deleted_is_not_acknowledged(void **state) {
   (void)state;
   hs_op start;
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   s->w->n[0].refuses = HS_KIND('o');
   assert_int_equal(hs_start(s->w, 2, &start, s->id, 1, "ok", "permanent"), 0);
@@ -323,7 +323,7 @@ static bool knows_the_child(hs *w, void *arg) {
  * the cluster again, and runs the child that it has learnt of. */
 static void the_state_of_a_node_that_is_cut_off_while_it_joins_is_merged(void **state) {
   (void)state;
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 10);

@@ -85,6 +85,7 @@ static void a_cluster_founded_by_timeout_gives_way_and_keeps_its_state(void **st
   (void)state;
   hs_call c;
   sc *s = with_an_emptied_node();
+  s->w->n[2].hub->cfg.founding_size = 1;
   increment_on_demand(s, 2, &c);
   hs_ms(s->w, 2 * FOUNDING_TIMEOUT_MS);
   assert_int_equal(c.result, 1);

@@ -137,7 +137,7 @@ static void voters_whose_names_are_unknown_can_be_forgotten(void **state) {
 
 static void a_pair_whose_names_are_unknown_can_be_forgotten_without_a_roster(void **state) {
   (void)state;
-  forget_unnamed_pair(SC_NO_QUORUM, SC_ALWAYS);
+  forget_unnamed_pair(SC_OLD_MODE, SC_ALWAYS);
 }
 
 static void a_placeholder_takes_the_name_that_a_member_sends_later(void **state) {

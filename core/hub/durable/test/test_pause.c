@@ -20,7 +20,7 @@ static sc *with_stalled_owner(const char *strategy) {
 static void a_stalled_member_is_needed_only_without_a_roster(void **state) {
   (void)state;
   for (int has_roster = 0; has_roster < 2; has_roster++) {
-    sc *s = with_stalled_owner(has_roster ? SC_TWO_OF_THREE : SC_NO_QUORUM);
+    sc *s = with_stalled_owner(has_roster ? SC_TWO_OF_THREE : SC_OLD_MODE);
     ph_pause_status status = ph_hub_pause_status(s->w->n[1].hub);
     uint64_t stalled = ph_hub_pause_status(s->w->n[0].hub).id;
     assert_true(status.is_ready && status.is_current);

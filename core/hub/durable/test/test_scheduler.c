@@ -16,7 +16,7 @@ static void pass(void **state, uint64_t ms) {
 }
 
 static int set_up(void **state) {
-  *state = sc_new(1, SC_NO_QUORUM, SC_ALWAYS);
+  *state = sc_new(1, SC_DEFAULT, SC_ALWAYS);
   memset(jobs, 0, sizeof jobs);
   for (int i = 0; i < MANY; i++) ph_list_init(&jobs[i].list);
   steps = 0;

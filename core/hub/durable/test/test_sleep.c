@@ -79,7 +79,7 @@ static void a_damaged_state_is_taken_from_the_other_replica(void **state) {
   (void)state;
   for (int i = 0; i < 8; i++) {
     int node = i & 1;
-    sc *s = with_a_sleeper(i & 2 ? SC_TWO_OF_THREE : SC_NO_QUORUM, SC_ALWAYS);
+    sc *s = with_a_sleeper(i & 2 ? SC_TWO_OF_THREE : SC_OLD_MODE, SC_ALWAYS);
     s->w->n[node].disk.store.get = get_damaged;
     if (i & 4) {
       sc_crash(s, node ? "0" : "1");
@@ -106,7 +106,7 @@ static void damage_to_both_replicas_is_reported_as_a_loss(void **state) {
 static void a_side_without_a_copy_starts_a_sleeper_only_for_a_message(void **state) {
   (void)state;
   for (int is_called = 0; is_called < 2; is_called++) {
-    sc *s = with_a_sleeper(SC_NO_QUORUM, SC_MEMORY);
+    sc *s = with_a_sleeper(SC_OLD_MODE, SC_MEMORY);
     sc_partition(s, "01|2");
     hs_ms(s->w, SC_SILENCE_MS);
     assert_int_equal(s->w->starts[s->id], 1);
@@ -123,7 +123,7 @@ static void a_side_without_a_copy_starts_a_sleeper_only_for_a_message(void **sta
 /* Node 3 has last seen the child running. Its next holder, node 2, has seen it fall asleep. */
 static void a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas(void **state) {
   (void)state;
-  sc *s = sc_new(4, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(4, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   s->w->sleep_after = SLEEP_AFTER_MS;
   sc_start(s, 0);
@@ -153,7 +153,7 @@ static void a_sleeper_waits_while_no_replica_is_readable(void **state) {
 /* The counter merges by adding. */
 static void a_fork_wakes_a_sleeper(void **state) {
   (void)state;
-  sc *s = with_a_sleeper(SC_NO_QUORUM, SC_ALWAYS);
+  sc *s = with_a_sleeper(SC_OLD_MODE, SC_ALWAYS);
   sc_partition(s, "02|1");
   sc_await_view(s, "1");
   sc_count_to(s, 0, 3, 10);
@@ -170,7 +170,7 @@ static void a_fork_wakes_a_sleeper(void **state) {
 
 static void a_sleeper_does_not_fork_in_a_partition(void **state) {
   (void)state;
-  sc *s = with_a_sleeper(SC_NO_QUORUM, SC_MEMORY);
+  sc *s = with_a_sleeper(SC_OLD_MODE, SC_MEMORY);
   sc_partition(s, "02|1");
   sc_await_view(s, "1");
   sc_count_to(s, 1, 3, 4);
@@ -187,7 +187,7 @@ static void a_sleeper_does_not_fork_in_a_partition(void **state) {
 /* Node 0 writes the mark before it notices that its replica is unreachable. */
 static void a_child_that_falls_asleep_in_a_partition_does_not_fork(void **state) {
   (void)state;
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
   sc_found(s);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
   s->w->sleep_after = 1000;
@@ -293,7 +293,7 @@ static void a_missing_record_is_taken_from_the_other_replica(void **state) {
   (void)state;
   for (int i = 0; i < 8; i++) {
     int node = i & 1;
-    sc *s = with_a_bulk(3, i & 2 ? SC_TWO_OF_THREE : SC_NO_QUORUM);
+    sc *s = with_a_bulk(3, i & 2 ? SC_TWO_OF_THREE : SC_OLD_MODE);
     if (i & 4) sc_crash(s, "012");
     hs_disk_lose(&s->w->n[node].disk, "\xc4\x02k\x01");
     if (i & 4) sc_restart(s, "012");
@@ -309,7 +309,7 @@ static void a_missing_record_is_taken_from_the_other_replica(void **state) {
 
 static void a_child_whose_only_copy_lacks_a_record_does_not_start(void **state) {
   (void)state;
-  sc *s = with_a_bulk(1, SC_NO_QUORUM);
+  sc *s = with_a_bulk(1, SC_OLD_MODE);
   hs_disk_lose(&s->w->n[0].disk, "\xc4\x02k\x01");
   for (int i = 0; i < 3; i++) {
     assert_true(sc_call(s, 0, SC_READ, SC_SILENCE_MS) < 0);

@@ -1,7 +1,7 @@
 /* Where the registry meets the register: a state ends with its own start, and only then. */
 #include "scenario.h"
 
-static const char *const STRATEGIES[] = {SC_TWO_OF_THREE, SC_NO_QUORUM};
+static const char *const STRATEGIES[] = {SC_TWO_OF_THREE, SC_OLD_MODE};
 
 static void with_each_strategy(void (*scenario)(sc *s)) {
   for (size_t i = 0; i < sizeof STRATEGIES / sizeof *STRATEGIES; i++) {
@@ -153,7 +153,7 @@ SCENARIO(a_rollback_spares_the_state_of_a_later_start) {
 static void a_rollback_spares_the_start_from_another_side(void **state) {
   (void)state;
   bool done;
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
   sc_partition(s, "01|2");
   sc_await_view(s, "01");
   sc_await_view(s, "2");

@@ -76,6 +76,7 @@ static void a_node_that_is_left_alone_keeps_one_state_of_each_child(void **state
   hs *s = world(80, 2);
   hs_crash(s, 1);
   work(s, 2000);
+  assert_int_equal(ph_node_forget(&s->n[0].node, s->n[1].name, strlen(s->n[1].name)), 0);
   clients_end(s, true);
   hs_ms(s, 20000);
   assert_int_equal(copies_at(s, 0), KIDS);
@@ -102,7 +103,9 @@ static bool c0_runs(hs *s, void *arg) {
 /* It has gone on behind a cut. When the sides meet, only the state of that instance is left. */
 static void a_child_that_backs_off_begins_with_a_later_state(void **state) {
   (void)state;
-  hs *s = world(94, 3);
+  hs *s = hs_new(94);
+  s->releases_behind = 1; /* only the old mode has forks */
+  populate(s, 3);
   assert_true(hs_until(s, all_idle, NULL, 1000));
   int home = hs_home(s, "c0", 2, 0), a = (home + 1) % 3, b = (home + 2) % 3;
   for (int i = 0; i < 8; i++) { /* it backs off for 16 s */

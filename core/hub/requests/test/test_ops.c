@@ -310,6 +310,7 @@ static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
     hs *s = hs_new(8);
     int winner = is_durable ? 0 : 2, loser = 2 - winner;
     s->durable = is_durable;
+    s->releases_behind = (uint8_t)is_durable; /* with a roster, one durable start ends at once */
     for (int i = 0; i < 3; i++) hs_add_alone(s);
     hs_join(s, 1, winner);
     hs_ms(s, 1000);

@@ -28,8 +28,9 @@ static bool drop_frames(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, 
   return false;
 }
 
+/* Only in the old mode can a minority stop and start a durable child. */
 static sc *begin(bool is_durable) {
-  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc *s = sc_new(3, is_durable ? SC_OLD_MODE : SC_DEFAULT, SC_MEMORY);
   sc_crash(s, "2"); /* a younger hub has higher numbers */
   sc_restart(s, "2");
   sc_await_view(s, "012");
