@@ -483,7 +483,7 @@ void clients_check_successes(clients *all) {
 
 void clients_check_all(clients *all) {
   clients_check_successes(all);
-  for (int id = 0; id < all->used; id++)
+  for (int id = 0; id < all->used && !all->s->sides_deny; id++)
     check(all, id, all->children[id].ops, "is linearizable only without its refusals");
 }
 

@@ -100,7 +100,8 @@ void sim_durable_check(sim *s) {
   for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE; id++) {
     const hs_kid *k = sim_kid_of(s, id);
     int keepers = 0, nodes = 0;
-    bool may_be_deleted = s->shaken[id] || s->dropped[id];
+    bool was_dropped = s->dropped[id];
+    bool may_be_deleted = s->shaken[id] || was_dropped;
     if (k && s->most_told[id])
       sim_count(s, k->heard < s->most_told[id] ? SIM_LOSS_EXCUSED : SIM_LOSS_CHECKED);
     if (k && !s->dropped[id] && k->heard < s->most_told[id])
@@ -115,6 +116,8 @@ void sim_durable_check(sim *s) {
       start->has_ended = false;
       s->told[id].count = 0;
     }
+    /* A fork that misses the switch to a roster is reported, and not merged. */
+    if (was_dropped && sim_mixes_releases(s)) s->told[id].count = 0;
     if (k->heard < s->told[id].count && s->trace) sim_replicas_trace(s, id);
     if (k->heard < s->told[id].count)
       sim_fail(s, "c%d has told %llu, and knows of %llu", id, (unsigned long long)s->told[id].count,

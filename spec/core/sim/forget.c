@@ -1,8 +1,9 @@
 /* At rest some nodes are down. Nobody can say whether they come back, so now and then one of the
  * others is told that they have gone for good (node.forget). */
+#include "hub/stats.h"
 #include "sim.h"
 
-enum { FORGET_MS = 61000, LOST_MS = 12000 };
+enum { FORGET_MS = 61000, LOST_MS = 12000, REMEDY_MS = 1000 };
 
 static bool is_up(const sim *s, const char *name) {
   for (int i = 0; i < s->w->count; i++)
@@ -21,6 +22,7 @@ static bool has_started(const sim *s, const char *name) {
 static void check(sim *s, int i, const char *name) {
   const ph_hub *h = sim_hub(s, i);
   size_t len = strlen(name);
+  if (h && h->durable.cluster.id) return; /* with a roster, ended starts are kept */
   for (const ph_requester *q = NULL; h && (q = ph__requester_after(h, q));)
     if (!q->forgotten && q->name_len == len && memcmp(q->name, name, len) == 0 &&
         !has_started(s, name))
@@ -60,4 +62,40 @@ void sim_forget(sim *s) {
   for (int i = 0; i < s->w->count; i++)
     for (int k = 0; k < s->w->count; k++)
       if (!is_up(s, s->w->n[k].name)) check(s, i, s->w->n[k].name);
+}
+
+/* ---- Remedies */
+
+/* Under a quorum strategy, the operator starts all nodes again instead. */
+void sim_forget_awaited(sim *s) {
+  bool forgets = s->weather & SIM_DURABLE && !(s->weather & SIM_QUORUM);
+  if (!forgets || sim_now(s) < s->forgets_at) return;
+  s->forgets_at = sim_now(s) + PH_MS(REMEDY_MS);
+  if (!hs_formed(s->w, NULL) || !sim_replicas_lack_nodes(s)) return;
+  sim_count(s, SIM_FORGETS_AWAITED);
+  for (int i = 0; i < s->w->count; i++) {
+    const char *name = s->w->n[i].name;
+    if (is_up(s, name)) continue;
+    TELL(s, -1, "%s is forgotten", name);
+    for (int k = 0; k < s->w->count; k++)
+      if (sim_member(s, k)) (void)!ph_node_forget(&s->w->n[k].node, name, strlen(name));
+  }
+  s->w->touched = true;
+}
+
+/* Nodes that have lost their memory found a new cluster if they are a majority, or know of no other
+ * node. That cluster and the survivors of the old one refuse each other. The larger one stays. */
+bool sim_end_foreign(sim *s) {
+  const ph_hub *largest = NULL;
+  for (int i = 0; i < s->w->count; i++) {
+    ph_hub *h = sim_member(s, i) ? sim_hub(s, i) : NULL;
+    if (!h || !h->durable.cluster.id || !ph_hub_next_foreign(h, NULL)) continue;
+    if (!largest || h->members.others > largest->members.others) largest = h;
+  }
+  if (!largest) return false;
+  sim_count(s, "nodes of another cluster are ended");
+  uint64_t cluster = largest->durable.cluster.id;
+  for (int i = 0; i < s->w->count; i++)
+    if (sim_hub(s, i) && sim_hub(s, i)->durable.cluster.id != cluster) sim_crash(s, i);
+  return true;
 }

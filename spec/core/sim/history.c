@@ -28,6 +28,16 @@ uint64_t sim_extra_start_ms(const sim *s) {
   return s->w->slow_start_ms - USUAL_START_MS;
 }
 
+bool sim_mixes_releases(const sim *s) {
+  return s->weather & SIM_OLD_MODE && s->seed % 2 == 0;
+}
+
+/* Of the next node that starts. With mixed releases, the hub switches to a roster and back. */
+static void draw_release(sim *s) {
+  if (s->weather & SIM_OLD_MODE)
+    s->w->releases_behind = !sim_mixes_releases(s) || sim_below(s, 4) == 0;
+}
+
 static void begin(sim *s) {
   static const uint64_t timeouts[] = {2000, 4000, 8000};
   static const char *const syncs[] = {"pubsub sync_interval=2000", "pubsub",
@@ -52,6 +62,7 @@ static void begin(sim *s) {
   s->far_us = s->weather & SIM_DELAYS ? distances[sim_below(s, 4)] : distances[0];
   draw_times(s);
   for (int i = 0; i < s->nodes; i++) {
+    draw_release(s);
     hs_add_alone(w);
     sim_process(s, i);
     if (i > 0 || s->weather & SIM_SEEDS) sim_meet(s, i, 0);
@@ -89,6 +100,7 @@ static void round_of(sim *s, int round) {
   if (sim_below(s, 3) == 0 && s->copies == 1) sim_watch(s);
   draw(s, round, SIM_FAULTS);
   sim_run(s, (uint64_t)sim_below(s, 4));
+  draw_release(s);
   sim_draw_fault(s);
   s->sum->faults++;
   draw(s, round, SIM_WAITS);

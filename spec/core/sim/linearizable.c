@@ -6,6 +6,9 @@
  * operation must get a definite result again, and the whole history must be linearizable. Nothing
  * is excused.
  *
+ * The profile `linearizable-divergence` has no quorum strategy. There a refusal may be out of date,
+ * and only the successes are judged.
+ *
  * The profile `database` has a database instead, which fails too, and in half of its histories no
  * quorum strategy.
  *
@@ -588,7 +591,9 @@ void sim_configure_durable(sim *s) {
   if (s->seed % 3 == 0) s->w->piece_bytes = PIECE_BYTES;
   if (s->seed % 2) sim_sleep_enable(s);
   s->far_us = sim_below(s, 3) ? 200 : 5000;
-  if (s->w->disks || sim_below(s, 2)) choose_strategy(s, PH_PARTITION_TOLERANCE, quorums, 3);
+  s->sides_deny = s->weather == SIM_DIVERGENCE || (s->weather == SIM_OPERATOR && s->seed % 5 < 2);
+  if (!s->sides_deny && (s->w->disks || sim_below(s, 2)))
+    choose_strategy(s, PH_PARTITION_TOLERANCE, quorums, 3);
   choose_strategy(s, PH_MIGRATION, migrations, 4);
   choose_strategy(s, PH_DISTRIBUTION, distributions, 3);
   choose_strategy(s, PH_SYNCHRONIZATION, synchronizations, 3);

@@ -1,5 +1,5 @@
-/* The profile `operator`: the manual's procedures on a cluster with a quorum strategy and storages
- * with sync = "always", beside an observer.
+/* The profile `operator`: the manual's procedures on a cluster with or without a quorum strategy,
+ * and storages with sync = "always", beside an observer.
  *
  * The operator replaces, forgets, renames, adds and removes members, and goes on in the millisecond
  * in which the manual allows that: when the node that it has started is ready, or when `phub

@@ -142,7 +142,7 @@ void sim_revived(sim *s, const hs_node *n, int id) {
   x->fate = SIM_DONE;
   x->done_at = sim_now(s);
   x->lost = true;
-  memset(x->guided, -1, sizeof x->guided);
+  memcpy(x->guided, old->guided, sizeof x->guided);
 }
 
 /* another start of the same id, in another view, may have ended it */

@@ -6,7 +6,7 @@
  * at every answer: the count is higher than the last one, and no higher than the calls that were
  * made. No child runs whose stop was answered, and at rest each one runs whose start was. With cuts
  * both sides go on, so that is checked at rest only. If disks are written at intervals, a crash may
- * take the last answers back. */
+ * take the last answers back. In a third of the histories, the nodes pose as 0.9.0. */
 #include "sim.h"
 
 enum { KIDS = 12, CALL_MS = 3000, REST_MS = 90000, INTERVAL_MS = 1200, TOLD = 512, ROUNDS = 30 };
@@ -419,6 +419,7 @@ void sim_outages(sim *s) {
   w->hb_timeout = 2000;
   w->durable = w->disks = true;
   w->always = sim_below(s, 4) > 0;
+  w->releases_behind = s->seed % 3 == 0;
   hs_options.check_existing = false;
   for (int i = 0; i < s->nodes; i++) meet_all(o, hs_add_alone(w));
   for (int id = 0; id < KIDS; id++) o->clients[id] = (client){.o = o, .id = id, .fate = EITHER};

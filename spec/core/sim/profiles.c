@@ -43,7 +43,10 @@ const sim_profile sim_profiles[] = {
     {"reserve", "drains while nodes lack modules", USUAL | SIM_DRAINS | SIM_LACKS, .share = 10,
      .reaches = {"a node is drained", "a child that cannot be started is passed over"}},
     {"durable", "durable children", SIM_ALL | SIM_DURABLE, .faults = 50, .share = 50,
-     .reaches = {SIM_LOSS_CHECKED, SIM_DROPPED, FENCED,
+     .reaches = {SIM_LOSS_CHECKED, SIM_FORGETS_AWAITED, FENCED}},
+    {"old-mode", "durable children beside nodes of 0.9.0", SIM_ALL | SIM_DURABLE | SIM_OLD_MODE,
+     .faults = 50, .share = 50,
+     .reaches = {SIM_LOSS_CHECKED, SIM_DROPPED, FENCED, "a node votes for the switch to a roster",
                  "a state from the other side of a cut is merged"}},
     {"sleep", "durable children that sleep", SIM_ALL | SIM_DURABLE | SIM_SLEEP, .faults = 50,
      .share = 30, .reaches = {"an idle child falls asleep", "a sleeper wakes"}},
@@ -77,6 +80,9 @@ const sim_profile sim_profiles[] = {
                  "leases are resumed",
                  "a slow second is replaced",
                  "a majority resumes after an outage"}},
+    {"linearizable-divergence", "the same without a quorum strategy, judged by the successes",
+     SIM_DIVERGENCE, .faults = 60, .share = 100,
+     .reaches = {FENCED, "a sleeper wakes", "a majority resumes after an outage"}},
     {"database", "the same with a database that fails, with and without a quorum",
      SIM_LINEARIZABLE | SIM_DATABASE, .faults = 60, .share = 100,
      .reaches = {SIM_LONE_OBSERVER, SIM_COMMAND_REFUSED, "a session is closed",
@@ -116,5 +122,5 @@ unsigned sim_profile_features(const sim_profile *p, uint64_t seed) {
 
 void sim_profiles_print(FILE *to) {
   for (const sim_profile *p = sim_profiles; p->name; p++)
-    fprintf(to, "  %-20s%s\n", p->name, p->about);
+    fprintf(to, "  %-25s%s\n", p->name, p->about);
 }

@@ -8,7 +8,9 @@ static bool same_bytes(const ph_bytes *a, const ph_bytes *b) {
   return a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
 }
 
+/* The wire moves the field `durable` to the end of a spec. */
 static bool same_spec(const ph_spec *a, const ph_spec *b) {
+  if (a->durable || b->durable) return a->durable == b->durable && a->plain_hash == b->plain_hash;
   return a->blob_len == b->blob_len && memcmp(a->blob, b->blob, a->blob_len) == 0;
 }
 

@@ -64,9 +64,14 @@ enum {
   SIM_DATABASE = 1 << 30, /* a database in place of the storages */
   /* another kind of history: operator.c */
   SIM_OPERATOR = SIM_LINEARIZABLE | SIM_DISKS,
+  /* the histories of linearizable.c without a quorum strategy */
+  SIM_DIVERGENCE = SIM_LINEARIZABLE | SIM_CUTS,
   /* in each history whose weather is drawn */
   SIM_ALWAYS = SIM_AWAY | SIM_SHORT_CUTS | SIM_BLOCKS
 };
+
+/* Nodes pose as 0.9.0, and so have no roster: all of them, or some in every other history. */
+#define SIM_OLD_MODE (1u << 31)
 
 /* of a static child; MAYBE: nobody has heard whether it was stopped, or all who have are gone */
 typedef enum sim_static { SIM_LIVES, SIM_MAYBE, SIM_STOPPED } sim_static;
@@ -210,7 +215,9 @@ typedef struct sim {
   int newest, came_with[SIM_HOSTS];            /* of them; each node's hub */
   int stop_asked[SIM_STATIC]; /* how many releases there were when a stop was last under way */
   uint64_t picks;
-  uint64_t founded; /* SIM_DISKS: sim_cluster_of the first cluster */
+  uint64_t forgets_at; /* see sim_forget_awaited: not again before, ns */
+  bool sides_deny;     /* SIM_LINEARIZABLE: each side of a partition may deny a child */
+  uint64_t founded;    /* SIM_DISKS: sim_cluster_of the first cluster */
   sim_act *acts;
   sim_range *open; /* stops that nobody heard the answer of, since all was last compared */
   sim_msg **msgs;
@@ -268,6 +275,7 @@ void sim_fail(sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3),
 #define SIM_COMMAND_REFUSED   "restart_child or migrate_child finds no child"
 #define SIM_LOSS_CHECKED      "an acknowledged count is checked for an unreported loss"
 #define SIM_LOSS_EXCUSED      "a lower count is excused by a report"
+#define SIM_FORGETS_AWAITED   "children wait, so nodes that are down are forgotten"
 #define SIM_DROPPED           "a dropped state is reported"
 #define SIM_MERGES            "holders of one start merge after a heal"
 #define SIM_MOVES             "a running child is to move"
@@ -307,6 +315,7 @@ void sim_run(sim *s, uint64_t ms);
 bool sim_until(sim *s, bool (*cond)(hs *w, void *arg), void *arg, uint64_t ms);
 bool sim_calm(sim *s); /* messages must arrive */
 bool sim_is_cut(const sim *s);
+bool sim_mixes_releases(const sim *s);     /* see SIM_OLD_MODE */
 uint64_t sim_extra_start_ms(const sim *s); /* by which a slow start exceeds the usual 200 ms */
 bool sim_whole(const sim *s);              /* nothing is cut, paused, away or slow */
 void sim_fault(sim *s);                    /* one happens now */
@@ -520,6 +529,10 @@ void sim_why_sides(sim *s, const bool *has_quorum); /* by host, well after a cut
 
 /* ---- forget.c */
 void sim_forget(sim *s); /* at rest */
+/* The operator does what the logs ask for. The first: nodes of another cluster end. The second:
+ * nodes that are down are forgotten, if children wait for them. */
+bool sim_end_foreign(sim *s); /* false: there are none */
+void sim_forget_awaited(sim *s);
 
 /* ---- same.c */
 void sim_same(sim *s); /* at rest: all registries say the same of each child, to the byte */

@@ -1,6 +1,8 @@
 /* The strategies of a history's hubs. SIM_EACH: each seed has the next one of all permitted
  * combinations, so so many seeds that follow one another have each of them once. Every other round
- * of them has gossip. Otherwise they follow from the weather. */
+ * of them has gossip. Otherwise they follow from the weather.
+ *
+ * Durable children are never combined with `replication`, under which the API refuses them. */
 #include "sim.h"
 
 enum { HASHED, GUIDED, BALANCED };
@@ -48,11 +50,12 @@ void sim_choose(sim *s) {
   unsigned w = s->weather;
   int distribution = HASHED, redundancy = ONE, migration = COLD, tolerance = NO_QUORUM;
   s->variant = s->seed;
+  if (w & SIM_DURABLE) w &= ~(unsigned)SIM_COPIES;
   if (w & SIM_EACH) {
     int n = (int)(s->seed % SIM_COMBINATIONS);
     s->variant = s->seed / SIM_COMBINATIONS;
     distribution = places[n % PLACES].distribution;
-    redundancy = places[n % PLACES].redundancy;
+    if (!(w & SIM_DURABLE)) redundancy = places[n % PLACES].redundancy;
     migration = n / PLACES % MIGRATIONS;
     tolerance = n / PLACES / MIGRATIONS;
     if (s->variant & 1) w |= SIM_GOSSIP;
