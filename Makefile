@@ -83,12 +83,14 @@ ALL_OBJ := $(CORE_OBJ) $(BIND_OBJ)
 
 # Asked of pkg-config only when a recipe needs it: `make clean` works on a bare machine.
 MSGPACK_PC = $(shell $(PC_PATH) $(PKG_CONFIG) --exists msgpack && echo msgpack || echo msgpack-c)
-CORE_PC = libuv $(MSGPACK_PC) libssl libcrypto libxxhash sqlite3
+CORE_PC = libuv $(MSGPACK_PC) libssl libcrypto libxxhash sqlite3 libpq
 once = $(eval $(1) := $(2))$($(1))
-CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PC_PATH) $(PKG_CONFIG) --cflags $(CORE_PC) libpq))
-CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PC_PATH) $(PKG_CONFIG) --libs $(CORE_PC)))
-# It has a malloc, too: after libc's, so that only Lua's memory comes from it (lua/src/values/memory.c).
-BIND_LIBS := -lc -lmimalloc
+CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PC_PATH) $(PKG_CONFIG) --cflags $(CORE_PC)))
+CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PC_PATH) $(PKG_CONFIG) --libs $(CORE_PC)) -lmicrohttpd)
+GLIB_CFLAGS = $(call once,GLIB_CFLAGS,$(shell $(PC_PATH) $(PKG_CONFIG) --cflags glib-2.0))
+GLIB_LIBS = $(call once,GLIB_LIBS,$(shell $(PC_PATH) $(PKG_CONFIG) --libs glib-2.0))
+# mimalloc has a malloc, too: after libc's, so that only Lua's memory comes from it (lua/src/values/memory.c).
+BIND_LIBS = -lcurl -ljansson -lwslay -ledit $(GLIB_LIBS) -lc -lmimalloc
 # Empty for a Lua that was installed from its sources, whose headers the compiler finds by itself.
 LUA_PC = $(call once,LUA_PC,$(shell PKG_CONFIG='$(PKG_CONFIG)' .ci/find-lua module $(LUA_VERSION)))
 ifdef LUA_INCDIR
@@ -164,11 +166,11 @@ $(B)/obj/core/%.o: core/%.c $(B)/flags
 
 $(B)/obj/lua/src/%.o: lua/src/%.c $(B)/flags
 	@mkdir -p $(@D)
-	$(call say,CC,$<)$(CC) $(BASE_CFLAGS) -Ilua/src $(CORE_CFLAGS) $(LUA_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(call say,CC,$<)$(CC) $(BASE_CFLAGS) -Ilua/src $(CORE_CFLAGS) $(LUA_CFLAGS) $(OWN_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
 $(B)/lto/%.o: %.c $(B)/flags
 	@mkdir -p $(@D)
-	$(call say,CC,$<)$(CC) $(BASE_CFLAGS) -Ilua/src $(CORE_CFLAGS) $(LUA_CFLAGS) $(CFLAGS) $(LTO) -MMD -MP -c -o $@ $<
+	$(call say,CC,$<)$(CC) $(BASE_CFLAGS) -Ilua/src $(CORE_CFLAGS) $(LUA_CFLAGS) $(OWN_CFLAGS) $(CFLAGS) $(LTO) -MMD -MP -c -o $@ $<
 
 # The program that lua/src/io/program.c runs for each program of phub.os_process is a part of core.so.
 KEEPER_SRC := $(call find_c,lua/keeper)
@@ -178,6 +180,9 @@ $(B)/keeper: $(KEEPER_SRC) lua/keeper/keeper.h $(B)/flags
 PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
 $(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
+
+GLIB_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/zones.o)
+$(GLIB_OBJ): OWN_CFLAGS = $(GLIB_CFLAGS)
 
 $(foreach d,obj lto,$(B)/$(d)/core/storage/postgres/setup.o): $(wildcard $(addprefix core/storage/postgres/,*.sql sql/*.sql))
 

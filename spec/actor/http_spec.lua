@@ -203,15 +203,15 @@ end)
 describe("a node without actors or HTTP", function()
   after_each(os_process.finish)
 
-  it("loads none of their modules and libraries", function()
+  it("loads none of their modules", function()
     local p = os_process.lua [[
       local phub = require "phub"
       assert(phub.node.start { name = "plain@127.0.0.1" })
       assert(phub.start_link { hub_id = "h" })
       assert(require "phub.inspect.answers".answer { "status" } and phub.metrics())
-      local loaded = io.open "/proc/self/maps":read "a"
+      local loaded = ""
       for name in pairs(package.loaded) do loaded = loaded .. " " .. name end
-      print(loaded:match "libcurl" or loaded:match "libjansson" or loaded:match "phub%.actor%S*") ]]
+      print((loaded:match "phub%.actor%S*")) ]]
     p:wait()
     assert.equal("nil\n", p.out, p.errors)
   end)

@@ -96,14 +96,6 @@ describe("PostgreSQL as a storage", function()
     assert.equal(5, boot(config.storage):eval(ADD, id))
   end)
 
-  it("loads libpq only when a hub needs it", function()
-    local node = c:add()
-    local function has_libpq() return folders.read(("/proc/%d/maps"):format(node.process.pid)):find "libpq" ~= nil end
-    assert.is_false(has_libpq())
-    node:eval(START, { storage = new_database() })
-    assert.is_true(has_libpq())
-  end)
-
   it("takes libpq's keywords, environment variables and TLS", function()
     local _, name = new_database()
     for from, to in pairs { ["127.0.0.1.pem"] = "server.crt", ["127.0.0.1.key"] = "server.key" } do

@@ -19,19 +19,34 @@ after_each(function()
 end)
 
 describe("the Debian package", function()
-  it("depends on each library that is loaded on demand, as the manual says for a binary rock", function()
+  it("depends on the data files that phub reads, as the manual says for a binary rock", function()
     local depends = folders.read "rockspec/debian/control":match "\nDepends:(.-)\n%u"
-    local page = folders.read "doc/installation.md"
-    local packages = { "tzdata", "ca-certificates", "libjs-dygraphs" }
-    local loads = sh "grep -rh 'dlopen(\"lib' core lua/src | grep -v 'outside Debian'"
-    for name, version in loads:gmatch '"(lib%S-)%.so%.(%d+)"' do
-      packages[#packages + 1] = name .. (name:find "%d$" and "-" or "") .. version
+    for _, package in ipairs { "tzdata", "ca-certificates", "libjs-dygraphs" } do
+      assert.truthy(depends:find("\n " .. package .. ",", 1, true), package)
+      assert.truthy(folders.read "doc/installation.md":find(package, 1, true), package)
     end
-    assert.is_true(#packages >= 9)
-    for _, package in ipairs(packages) do
-      local name = package:gsub("^libglib%-", "libglib")
-      assert.truthy(depends:find("\n " .. name, 1, true), name)
-      assert.truthy(page:find(name, 1, true), name)
+  end)
+
+  -- The machine that runs this has them all, which would hide an omission.
+  it("is built with the packages that make installs", function()
+    local wanted = folders.read ".ci/deps":match "\nbuild%(%) {(.-)\n}"
+    local depends = folders.read "rockspec/debian/control":match "\nBuild%-Depends:(.-)\n%u"
+    local count = 0
+    for package in wanted:gmatch "\n(lib[%w.-]+)\t" do
+      count = count + 1
+      assert.truthy(depends:find("\n " .. package .. ",", 1, true), package)
+    end
+    assert.is_true(count >= 13)
+  end)
+
+  it("links the libraries that the manual lists for a binary rock", function()
+    local page = folders.read "doc/installation.md"
+    local linked = sh("readelf --dynamic " .. package.searchpath("phub.core", package.cpath))
+    assert.matches("libedit", linked)
+    for name in linked:gmatch "Shared library: %[(lib%a+)" do
+      local is_of_compiler = name:find "^lib[cm]$" or name:find "san$" or name == "libclang" or name == "libgcc"
+      local package = name == "libcrypto" and "libssl" or name
+      assert.truthy(is_of_compiler or page:find(" " .. package, 1, true), name)
     end
   end)
 

@@ -49,11 +49,9 @@ static void limit_copy(void) {
 }
 
 /* The copy shares the offsets of open files. Under valgrind, its exit would rewind the program's
- * input streams. Before Linux 5.9 the call fails, which matters only under valgrind. */
+ * input streams. */
 static void close_files(void) {
-#ifdef SYS_close_range
   syscall(SYS_close_range, 0, ~0U, 0);
-#endif
 }
 
 /* As fork, but the program hears nothing of it: no SIGCHLD, no end that its wait() would find. */

@@ -1,5 +1,6 @@
 #include "net/tcp/http.h"
 
+#include <microhttpd.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +8,6 @@
 #include <unistd.h>
 
 #include "net/tcp/http_listener.h"
-#include "net/tcp/mhd.h"
 #include "wire/writer.h"
 
 enum {
@@ -47,17 +47,17 @@ struct ph_http {
 
 static struct MHD_Response *response(const ph_http_answer *a) {
   struct MHD_Response *r =
-      ph__mhd.create_response_from_buffer(a->n, (void *)a->body, MHD_RESPMEM_MUST_COPY);
+      MHD_create_response_from_buffer(a->n, (void *)a->body, MHD_RESPMEM_MUST_COPY);
   if (!r) return NULL;
-  ph__mhd.add_response_header(r, "Content-Type", a->type);
-  ph__mhd.add_response_header(r, "Cache-Control", "no-store");
-  ph__mhd.add_response_header(r, "X-Content-Type-Options", "nosniff");
-  ph__mhd.add_response_header(r, "X-Frame-Options", "DENY");
-  ph__mhd.add_response_header(r, "Content-Security-Policy",
-                              "default-src 'none'; script-src 'unsafe-inline'; "
-                              "style-src 'unsafe-inline'; connect-src 'self'");
+  MHD_add_response_header(r, "Content-Type", a->type);
+  MHD_add_response_header(r, "Cache-Control", "no-store");
+  MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
+  MHD_add_response_header(r, "X-Frame-Options", "DENY");
+  MHD_add_response_header(r, "Content-Security-Policy",
+                          "default-src 'none'; script-src 'unsafe-inline'; "
+                          "style-src 'unsafe-inline'; connect-src 'self'");
   if (a->status == MHD_HTTP_UNAUTHORIZED)
-    ph__mhd.add_response_header(r, "WWW-Authenticate", "Basic realm=\"phub\", charset=\"UTF-8\"");
+    MHD_add_response_header(r, "WWW-Authenticate", "Basic realm=\"phub\", charset=\"UTF-8\"");
   return r;
 }
 
@@ -73,8 +73,7 @@ static void answer_text(request *q, unsigned status, const char *text) {
 
 static void set_suspended(ph_http *h, request *q, bool on) {
   ph__http_conn *conn =
-      ph__mhd.get_connection_info(q->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
-          ->socket_context;
+      MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
   if (conn) conn->waits = on;
   q->suspended = on;
   h->waiting = on ? h->waiting + 1 : h->waiting - 1;
@@ -82,7 +81,7 @@ static void set_suspended(ph_http *h, request *q, bool on) {
 
 static void resume(ph_http *h, request *q) {
   set_suspended(h, q, false);
-  ph__mhd.resume_connection(q->connection);
+  MHD_resume_connection(q->connection);
 }
 
 /* ---- Whom to trust --------------------------------------------------------------------------- */
@@ -103,14 +102,14 @@ static bool is_own_host(const char *host) {
 
 static bool is_trusted(const ph_http *h, struct MHD_Connection *c) {
   static const char bearer[] = "Bearer ";
-  if (!h->token) return is_own_host(ph__mhd.lookup_connection_value(c, MHD_HEADER_KIND, "Host"));
-  const char *given = ph__mhd.lookup_connection_value(c, MHD_HEADER_KIND, "Authorization");
+  if (!h->token) return is_own_host(MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Host"));
+  const char *given = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Authorization");
   if (given && strncasecmp(given, bearer, sizeof bearer - 1) == 0)
     return is_token(h, given + sizeof bearer - 1);
-  char *password = NULL, *user = ph__mhd.basic_auth_get_username_password(c, &password);
+  char *password = NULL, *user = MHD_basic_auth_get_username_password(c, &password);
   bool trusted = is_token(h, password);
-  if (user) ph__mhd.free(user);
-  if (password) ph__mhd.free(password);
+  if (user) MHD_free(user);
+  if (password) MHD_free(password);
   return trusted;
 }
 
@@ -140,9 +139,9 @@ static request *request_new(ph_http *h, struct MHD_Connection *c, const char *pa
   q->r.trusted = is_trusted(h, c);
   snprintf(q->r.path, sizeof q->r.path, "%s", path);
   ph_buf_init(&q->r.query, h->loop->env);
-  ph__mhd.get_connection_values(c, MHD_GET_ARGUMENT_KIND, count, &n);
+  MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, count, &n);
   ph_w_map(&q->r.query, n);
-  ph__mhd.get_connection_values(c, MHD_GET_ARGUMENT_KIND, pack, &q->r.query);
+  MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, pack, &q->r.query);
   ph_list_push(&h->requests, &q->list);
   return q;
 }
@@ -154,7 +153,7 @@ static void on_completed(void *ctx, struct MHD_Connection *c, void **slot,
   (void)c;
   (void)code;
   if (!q) return;
-  if (q->response) ph__mhd.destroy_response(q->response);
+  if (q->response) MHD_destroy_response(q->response);
   ph_list_remove(&q->list);
   ph_buf_deinit(&q->r.query);
   ph_free(h->loop->env, q);
@@ -165,7 +164,7 @@ static void on_connection(void *ctx, struct MHD_Connection *c, void **slot,
                           enum MHD_ConnectionNotificationCode code) {
   ph_http *h = ctx;
   if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-    int fd = ph__mhd.get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    int fd = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     *slot = ph__http_conn_new(&h->listener, fd);
   } else if (*slot) {
     ph__http_conn_free(&h->listener, *slot);
@@ -185,7 +184,7 @@ static void ask(ph_http *h, request *q, const char *method) {
   } else {
     q->due = ph_due(h->loop->env, PH_HTTP_WAIT_MS);
     set_suspended(h, q, true);
-    ph__mhd.suspend_connection(q->connection);
+    MHD_suspend_connection(q->connection);
   }
 }
 
@@ -205,7 +204,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
   }
   if (!q->response) ask(h, q, method);
   if (q->suspended) return MHD_YES;
-  return q->response ? ph__mhd.queue_response(c, q->status, q->response) : MHD_NO;
+  return q->response ? MHD_queue_response(c, q->status, q->response) : MHD_NO;
 }
 
 /* ---- On the loop ----------------------------------------------------------------------------- */
@@ -224,9 +223,9 @@ static void run(ph_http *h) {
   uint64_t now = ph_now(h->loop->env), wait = UINT64_MAX;
   MHD_UNSIGNED_LONG_LONG ms;
   give_up_late(h, now);
-  ph__mhd.run(h->daemon);
+  MHD_run(h->daemon);
   ph__http_reserve(&h->listener); /* a connection may have been closed */
-  if (ph__mhd.get_timeout(h->daemon, &ms) == MHD_YES) wait = ms;
+  if (MHD_get_timeout(h->daemon, &ms) == MHD_YES) wait = ms;
   PH_EACH(request, q, &h->requests, list) {
     uint64_t left = q->due > now ? (q->due - now) / PH_MS(1) + 1 : 0;
     if (q->suspended && left < wait) wait = left;
@@ -250,7 +249,7 @@ static void on_readable(uv_poll_t *p, int status, int events) {
 
 static void on_accept(void *ctx, int fd, const struct sockaddr *from, socklen_t n) {
   ph_http *h = ctx;
-  ph__mhd.add_connection(h->daemon, fd, from, n); /* closes fd if it fails */
+  MHD_add_connection(h->daemon, fd, from, n); /* closes fd if it fails */
   run(h);
 }
 
@@ -274,16 +273,16 @@ static int start_daemon(ph_http *h) {
   unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
   ph_stdio_hold();
   h->daemon =
-      ph__mhd.start_daemon(flags, 0, NULL, NULL, on_request, h, MHD_OPTION_NOTIFY_CONNECTION,
-                           on_connection, h, MHD_OPTION_NOTIFY_COMPLETED, on_completed, h,
-                           MHD_OPTION_CONNECTION_LIMIT, (unsigned)(PH__HTTP_CONNECTIONS + CLOSING),
-                           MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
-                           MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_END);
+      MHD_start_daemon(flags, 0, NULL, NULL, on_request, h, MHD_OPTION_NOTIFY_CONNECTION,
+                       on_connection, h, MHD_OPTION_NOTIFY_COMPLETED, on_completed, h,
+                       MHD_OPTION_CONNECTION_LIMIT, (unsigned)(PH__HTTP_CONNECTIONS + CLOSING),
+                       MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
+                       MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_END);
   ph_stdio_release();
   if (!h->daemon) return ph__files_left(2) < 0 ? PH_EFILES : PH_ENOMEM;
-  const union MHD_DaemonInfo *info = ph__mhd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD);
+  const union MHD_DaemonInfo *info = MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD);
   if (!info || uv_poll_init(&h->loop->uv, &h->poll, info->epoll_fd) != 0) {
-    ph__mhd.stop_daemon(h->daemon);
+    MHD_stop_daemon(h->daemon);
     return PH_ENOMEM;
   }
   uv_timer_init(&h->loop->uv, &h->timer);
@@ -309,7 +308,6 @@ static int start(ph_http *h, const char *address) {
 }
 
 int ph_http_new(ph_loop *l, const ph_http_config *cfg, ph_http **out) {
-  if (!ph__mhd_load()) return PH_ENOTSUP;
   ph_http *h = ph_zalloc(l->env, sizeof *h);
   if (!h) return PH_ENOMEM;
   h->loop = l;
@@ -335,7 +333,7 @@ void ph_http_free(ph_http *h) {
   uv_close((uv_handle_t *)&h->poll, on_closed);
   uv_close((uv_handle_t *)&h->timer, on_closed);
   ph__http_unlisten(&h->listener);
-  ph__mhd.stop_daemon(h->daemon);
+  MHD_stop_daemon(h->daemon);
   ph_loop_unlock(l);
 }
 

@@ -41,8 +41,8 @@ typedef struct ph_http_config {
   bool (*ask)(void *ctx, const ph_http_request *r, ph_http_answer *out);
 } ph_http_config;
 
-/* The interpreter's thread only, without the mutex. The config's texts are copied. PH_ENOTSUP:
- * libmicrohttpd is not there; PH_ENOMEM, and why it cannot listen */
+/* The interpreter's thread only, without the mutex. The config's texts are copied. PH_ENOMEM, and
+ * why it cannot listen */
 int ph_http_new(ph_loop *l, const ph_http_config *cfg, ph_http **out) PH_MUST_CHECK;
 void ph_http_free(ph_http *h); /* before the loop; NULL is allowed */
 /* The next request that waits for a reply, once; its query is the caller's to deinit. False: there

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <microhttpd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -13,7 +14,6 @@
 #include "base/index.h"
 #include "base/invariant.h"
 #include "net/tcp/httpd_head.h"
-#include "net/tcp/mhd.h"
 #include "net/tcp/tcp_int.h"
 #include "net/tcp/traffic.h"
 
@@ -96,7 +96,7 @@ static void clear_exchange(ph_httpd *h, conn *c) {
   ph_free(&h->env, c->request.target);
   c->request.target = NULL;
   ph_buf_deinit(&c->request.body);
-  if (c->response) ph__mhd.destroy_response(c->response);
+  if (c->response) MHD_destroy_response(c->response);
   c->response = NULL;
   if (c->sends_file) h->info.descriptors--;
   c->sends_file = false;
@@ -104,7 +104,7 @@ static void clear_exchange(ph_httpd *h, conn *c) {
 
 static void enter(ph_httpd *h, conn *c, conn_state state) {
   PH_ASSERT(may_enter(c->state, state));
-  if (c->state == SUSPENDED) ph__mhd.resume_connection(c->mhd);
+  if (c->state == SUSPENDED) MHD_resume_connection(c->mhd);
   h->info.exchanges = h->info.exchanges - is_exchange(c->state) + is_exchange(state);
   c->state = state;
   set_buffered(h, c, 0);
@@ -112,7 +112,7 @@ static void enter(ph_httpd *h, conn *c, conn_state state) {
   if (state == READING_BODY) return; /* the head and the body share one timeout */
   ph_list_remove(&c->link);
   if (state == SUSPENDED) {
-    ph__mhd.suspend_connection(c->mhd);
+    MHD_suspend_connection(c->mhd);
     ph_list_push(&h->ready, &c->link);
   } else {
     start_timeout(h, c);
@@ -249,7 +249,7 @@ static void read_body(ph_httpd *h, conn *c, const char *data, size_t size) {
 
 static void format_peer(conn *c) {
   const struct sockaddr *peer =
-      ph__mhd.get_connection_info(c->mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+      MHD_get_connection_info(c->mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
   const struct in6_addr *v6 = &((const struct sockaddr_in6 *)peer)->sin6_addr;
   char *text = c->request.peer;
   if (peer->sa_family == AF_INET)
@@ -265,7 +265,7 @@ static void on_connection(void *ctx, struct MHD_Connection *mhd, void **slot,
   ph_httpd *h = ctx;
   conn *c = *slot;
   if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-    int fd = ph__mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    int fd = MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     *slot = c = ph_alloc(&h->env, sizeof *c);
     if (!c) {
       shutdown(fd, SHUT_RDWR);
@@ -289,7 +289,7 @@ static void on_connection(void *ctx, struct MHD_Connection *mhd, void **slot,
  * slot. */
 static void *on_target(void *ctx, char *target, struct MHD_Connection *mhd) {
   ph_httpd *h = ctx;
-  conn *c = ph__mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+  conn *c = MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
   if (!c || !target || c->state != IDLE) return NULL;
   c->request.target = ph_strndup(&h->env, target, strlen(target));
   enter(h, c, c->request.target ? READING_HEAD : CLOSING);
@@ -319,7 +319,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
     enter(h, c, SUSPENDED);
     break;
   case WRITING:
-    return ph__mhd.queue_response(mhd, c->status, c->response);
+    return MHD_queue_response(mhd, c->status, c->response);
   default:
     break;
   }
@@ -350,7 +350,7 @@ bool ph_httpd_accept(ph_httpd *h, size_t most) {
     if (fd < 0)
       err = errno;
     else
-      ph__mhd.add_connection(h->daemon, fd, (struct sockaddr *)&from, n); /* always takes fd */
+      MHD_add_connection(h->daemon, fd, (struct sockaddr *)&from, n); /* always takes fd */
   }
   ph_stdio_release();
   return err != EMFILE && err != ENFILE && err != ENOMEM && err != ENOBUFS;
@@ -361,8 +361,8 @@ uint64_t ph_httpd_run(ph_httpd *h) {
   bool has_work = true;
   for (int i = 0; i < ROUNDS && has_work; i++) {
     MHD_UNSIGNED_LONG_LONG ms;
-    ph__mhd.run(h->daemon);
-    has_work = ph__mhd.get_timeout(h->daemon, &ms) == MHD_YES && ms == 0;
+    MHD_run(h->daemon);
+    has_work = MHD_get_timeout(h->daemon, &ms) == MHD_YES && ms == 0;
   }
   conn *first;
   while ((first = PH_FIRST(conn, &h->timed, link)) && first->due <= now) expire(h, first);
@@ -388,20 +388,20 @@ static struct MHD_Response *file_response(const ph_httpd_file *file) {
   int fd = duplicate(file->fd);
   if (fd < 0) return NULL;
   struct MHD_Response *response =
-      ph__mhd.create_response_from_fd_at_offset64(file->size, fd, file->offset);
+      MHD_create_response_from_fd_at_offset64(file->size, fd, file->offset);
   if (!response) close(fd);
   return response;
 }
 
 static bool build_response(const ph_httpd *h, conn *c, const ph_httpd_response *r) {
   c->status = r->status;
-  c->response = r->file ? file_response(r->file)
-                        : ph__mhd.create_response_from_buffer(r->size, (void *)r->body,
-                                                              MHD_RESPMEM_MUST_COPY);
+  c->response =
+      r->file ? file_response(r->file)
+              : MHD_create_response_from_buffer(r->size, (void *)r->body, MHD_RESPMEM_MUST_COPY);
   if (!c->response) return false;
   for (size_t i = 0; i < r->header_count; i++)
-    if (!ph__mhd.add_response_header(c->response, r->headers[i][0], r->headers[i][1])) return false;
-  return h->info.listener >= 0 || ph__mhd.add_response_header(c->response, "Connection", "close");
+    if (!MHD_add_response_header(c->response, r->headers[i][0], r->headers[i][1])) return false;
+  return h->info.listener >= 0 || MHD_add_response_header(c->response, "Connection", "close");
 }
 
 void ph_httpd_reply(ph_httpd *h, ph_httpd_request *r, const ph_httpd_response *response) {
@@ -448,7 +448,7 @@ static int start_listener(ph_httpd *h, ph_loop *l, const char *address) {
 /* Newer libraries, such as 1.0.10, parse every Cookie header despite ph__httpd_limit_parsing. They
  * need room for a copy, and for a record of each cookie. */
 static size_t connection_bytes(void) {
-  bool may_parse_cookies = strverscmp(ph__mhd.get_version(), "1.0.2") > 0;
+  bool may_parse_cookies = strverscmp(MHD_get_version(), "1.0.2") > 0;
   return may_parse_cookies ? 2 * CONNECTION_BYTES : CONNECTION_BYTES;
 }
 
@@ -456,19 +456,18 @@ static int start_daemon(ph_httpd *h) {
   unsigned flags =
       MHD_USE_EPOLL | MHD_USE_TURBO | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
   ph_stdio_hold();
-  h->daemon = ph__mhd.start_daemon(
+  h->daemon = MHD_start_daemon(
       flags, 0, NULL, NULL, on_request, h, MHD_OPTION_URI_LOG_CALLBACK, on_target, h,
       MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_NOTIFY_COMPLETED, on_completed, h,
       MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
       connection_bytes(), MHD_OPTION_END);
   ph_stdio_release();
   if (!h->daemon) return ph__files_left(2) < 0 ? PH_EFILES : PH_ENOMEM;
-  h->info.events = ph__mhd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+  h->info.events = MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
   return 0;
 }
 
 int ph_httpd_new(ph_loop *l, const ph_httpd_config *cfg, ph_httpd **out) {
-  if (!ph__mhd_load()) return PH_ENOTSUP;
   ph_httpd *h = ph_alloc(l->env, sizeof *h);
   if (!h) return PH_ENOMEM;
   *h = (ph_httpd){.env = *l->env, .cfg = *cfg, .info.listener = -1, .seed = ph_random64(l->env)};
@@ -499,7 +498,7 @@ void ph_httpd_free(ph_httpd *h) {
   ph_httpd_drain(h);
   ph_list_move(&h->taken, &h->ready);
   PH_EACH_SAFE(conn, c, &h->taken, link) abort_conn(h, c);
-  if (h->daemon) ph__mhd.stop_daemon(h->daemon);
+  if (h->daemon) MHD_stop_daemon(h->daemon);
   PH_ASSERT(h->info.descriptors == 0 && h->info.exchanges == 0 && h->buffered == 0);
   for (ph_httpd_rejection r; ph_httpd_take_rejection(h, &r);) close(r.fd);
   ph_buf_deinit(&h->rejections);

@@ -21,7 +21,7 @@ static const char placeholder_name[] = MHD_HTTP_HEADER_COOKIE;
  * client's. Its value must lie in the request line: version 1.0 reuses the memory after the last
  * value. */
 void ph__httpd_limit_parsing(struct MHD_Connection *mhd, char *target) {
-  ph__mhd.set_connection_value(mhd, MHD_HEADER_KIND, placeholder_name, target + strlen(target));
+  MHD_set_connection_value(mhd, MHD_HEADER_KIND, placeholder_name, target + strlen(target));
   char *query = strchr(target, '?');
   if (query) query[1] = '\0';
 }
@@ -41,7 +41,7 @@ static enum MHD_Result visit(void *p, enum MHD_ValueKind kind, const char *name,
 
 void ph__httpd_each_header(struct MHD_Connection *mhd, ph_httpd_header_fn *fn, void *ctx) {
   visitor v = {fn, ctx};
-  ph__mhd.get_connection_values(mhd, MHD_HEADER_KIND, visit, &v);
+  MHD_get_connection_values(mhd, MHD_HEADER_KIND, visit, &v);
 }
 
 static bool is_token(const char *name) {
@@ -68,9 +68,9 @@ static void note_header(void *ctx, const char *name, const char *value) {
  * NUL, and ends the head at a header without a name. It reports none of that. But it parses in
  * place, so the headers of such a request do not cover the bytes of its head. */
 static bool has_lost_bytes(struct MHD_Connection *mhd, const char *method, const head *h) {
-  if (ph__mhd.get_version()[0] != '0') return false;
+  if (MHD_get_version()[0] != '0') return false;
   const union MHD_ConnectionInfo *info =
-      ph__mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
+      MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
   return h->has_gap || !info ||
          (uintptr_t)method + info->header_size - h->line_end > 2 * LINE_BREAK;
 }

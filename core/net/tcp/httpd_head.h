@@ -3,8 +3,9 @@
 #ifndef PH_NET_TCP_HTTPD_HEAD_H
 #define PH_NET_TCP_HTTPD_HEAD_H
 
+#include <microhttpd.h>
+
 #include "net/tcp/httpd.h"
-#include "net/tcp/mhd.h"
 
 /* Keeps the library from parsing the query and the cookies, whose parts would fill its buffer.
  * `target` is the pointer that the library has passed to its callback for URIs. */

@@ -1,29 +1,11 @@
 #include "storage/postgres/libpq.h"
 
-#include <dlfcn.h>
+#include <openssl/ssl.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/stdio.h"
-
-struct lph_pq lph_pq;
-static bool is_loaded;
-
-static void load(void) {
-  ph_stdio_hold();
-  void *library = dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
-  ph_stdio_release();
-  if (!library) return;
-  is_loaded = true;
-#define FIND(name)                                                                                 \
-  *(void **)&lph_pq.name = dlsym(library, #name);                                                  \
-  is_loaded = is_loaded && lph_pq.name;
-  LPH_PQ_FUNCTIONS(FIND)
-#undef FIND
-  *(void **)&lph_pq.SSL_pending = dlsym(library, "SSL_pending");
-}
 
 /* ---- Errors */
 
@@ -60,19 +42,18 @@ void lph_pg_explain(lph_pg *pg, const char *message) {
 
 int lph_pg_fail(lph_pg *pg, int err, const char *message) {
   lph_pg_explain(pg, message);
-  if (pg->conn) lph_pq.PQfinish(pg->conn);
+  if (pg->conn) PQfinish(pg->conn);
   pg->conn = NULL;
   return err;
 }
 
 int lph_pg_fail_connection(lph_pg *pg) {
-  return lph_pg_fail(pg, PH_ESTORAGE, lph_pq.PQerrorMessage(pg->conn));
+  return lph_pg_fail(pg, PH_ESTORAGE, PQerrorMessage(pg->conn));
 }
 
 /* ---- Connections */
 
 int lph_pg_init(lph_pg *pg, const char *target) {
-  static pthread_once_t once = PTHREAD_ONCE_INIT;
   *pg = (lph_pg){.interrupt = -1, .connect_seconds = 5};
   ph_env_real(&pg->env);
   snprintf(pg->tag, sizeof pg->tag, "/* %016llx */", (unsigned long long)ph_random64(&pg->env));
@@ -82,24 +63,18 @@ int lph_pg_init(lph_pg *pg, const char *target) {
   }
   ph_buf_init(&pg->load_ops, &pg->env);
   if (!(pg->target = ph_strndup(&pg->env, target, strlen(target)))) return PH_ENOMEM;
-  pthread_once(&once, load);
-  if (!is_loaded)
-    return lph_pg_fail(
-        pg, PH_ESTORAGE,
-        "libpq.so.5, version 14 or later, cannot be loaded; on Debian, install libpq5");
   if (!is_url(target) && !strchr(target, '=') && !strchr(target, ':')) return 0; /* a dbname */
-  PQconninfoOption *options =
-      lph_pq.PQconninfoParse(target, NULL); /* Its message may show a password. */
+  PQconninfoOption *options = PQconninfoParse(target, NULL); /* Its message may show a password. */
   if (!options)
     return lph_pg_fail(pg, PH_ECONFIG,
                        "libpq cannot read the connection string; special characters in a URL need "
                        "percent-encoding");
-  lph_pq.PQconninfoFree(options);
+  PQconninfoFree(options);
   return 0;
 }
 
 void lph_pg_deinit(lph_pg *pg) {
-  if (pg->conn) lph_pq.PQfinish(pg->conn);
+  if (pg->conn) PQfinish(pg->conn);
   pg->conn = NULL;
   for (int i = 0; i < LPH_PG_COLUMNS; i++) {
     ph_buf_deinit(&pg->columns[i]);
@@ -114,22 +89,22 @@ void lph_pg_deinit(lph_pg *pg) {
 static void take_notice(void *arg, const PGresult *notice) {
   lph_pg *pg = arg;
   pg->has_notice = true;
-  const char *severity = lph_pq.PQresultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
-  const char *file = lph_pq.PQresultErrorField(notice, PG_DIAG_SOURCE_FILE);
+  const char *severity = PQresultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
+  const char *file = PQresultErrorField(notice, PG_DIAG_SOURCE_FILE);
   bool is_warning = !severity || strcmp(severity, "WARNING") == 0;
   if (is_warning && (!file || strstr(file, "syncrep"))) pg->is_unreplicated = true;
 }
 
 bool lph_pg_configure(lph_pg *pg, PGconn *conn) {
-  lph_pq.PQsetNoticeReceiver(conn, take_notice, pg);
-  return lph_pq.PQsetnonblocking(conn, 1) == 0;
+  PQsetNoticeReceiver(conn, take_notice, pg);
+  return PQsetnonblocking(conn, 1) == 0;
 }
 
 /* libpq may leave the end of a TLS record in OpenSSL's buffer, where poll does not see it. */
 bool lph_pq_receive(PGconn *conn) {
-  while (lph_pq.PQconsumeInput(conn)) {
-    const void *ssl = lph_pq.SSL_pending ? lph_pq.PQsslStruct(conn, "OpenSSL") : NULL;
-    if (!ssl || lph_pq.SSL_pending(ssl) <= 0) return true;
+  while (PQconsumeInput(conn)) {
+    const SSL *ssl = PQsslStruct(conn, "OpenSSL");
+    if (!ssl || SSL_pending(ssl) <= 0) return true;
   }
   return false;
 }
@@ -138,9 +113,9 @@ bool lph_pq_receive(PGconn *conn) {
  * three, and the invalid sslmode ends this one before it uses the network. */
 PQconninfoOption *lph_pg_options(const lph_pg *pg) {
   const char *keys[] = {"dbname", "sslmode", NULL}, *values[] = {pg->target, "-", NULL};
-  PGconn *conn = lph_pq.PQconnectStartParams(keys, values, 1);
-  PQconninfoOption *options = lph_pq.PQconninfo(conn);
-  lph_pq.PQfinish(conn);
+  PGconn *conn = PQconnectStartParams(keys, values, 1);
+  PQconninfoOption *options = PQconninfo(conn);
+  PQfinish(conn);
   return options;
 }
 
@@ -183,14 +158,14 @@ static PGconn *open_connection(const lph_pg *pg, server to, bool blocks) {
     keys[i] = pairs[i][0];
     values[i] = i < DEFAULTS && is_chosen(options, keys[i]) ? NULL : pairs[i][1];
   }
-  lph_pq.PQconninfoFree(options);
-  PGconn *conn = (blocks ? lph_pq.PQconnectdbParams : lph_pq.PQconnectStartParams)(keys, values, 1);
+  PQconninfoFree(options);
+  PGconn *conn = (blocks ? PQconnectdbParams : PQconnectStartParams)(keys, values, 1);
   ph_stdio_release();
   return conn;
 }
 
 PGconn *lph_pg_connect_beside(const lph_pg *pg) {
-  server same = {lph_pq.PQhost(pg->conn), lph_pq.PQhostaddr(pg->conn), lph_pq.PQport(pg->conn),
+  server same = {PQhost(pg->conn), PQhostaddr(pg->conn), PQport(pg->conn),
                  pg->is_promoted ? "any" : NULL};
   return open_connection(pg, same, false);
 }
@@ -204,28 +179,28 @@ enum { ITEM_SIZE = 256 };
 
 /* A query that has a row on a suitable server. NULL if libpq has refused none as a standby. */
 static const char *question_after(const PGconn *refused) {
-  const char *message = lph_pq.PQerrorMessage(refused);
+  const char *message = PQerrorMessage(refused);
   if (strstr(message, "session is read-only"))
     return "select where current_setting('transaction_read_only') = 'off'";
   return strstr(message, "is in hot standby mode") ? "select where not pg_is_in_recovery()" : NULL;
 }
 
 static bool await_result(const lph_pg *pg, PGconn *conn) {
-  while (lph_pq.PQisBusy(conn)) {
-    struct pollfd fd = {.fd = lph_pq.PQsocket(conn), .events = POLLIN};
+  while (PQisBusy(conn)) {
+    struct pollfd fd = {.fd = PQsocket(conn), .events = POLLIN};
     if (poll(&fd, 1, pg->connect_seconds * 1000) == 0 || !lph_pq_receive(conn)) return false;
   }
   return true;
 }
 
 static bool has_row(const lph_pg *pg, PGconn *conn, const char *question) {
-  if (lph_pq.PQstatus(conn) != CONNECTION_OK || !lph_pq.PQsendQuery(conn, question)) return false;
+  if (PQstatus(conn) != CONNECTION_OK || !PQsendQuery(conn, question)) return false;
   int rows = 0;
   while (await_result(pg, conn)) {
-    PGresult *result = lph_pq.PQgetResult(conn);
+    PGresult *result = PQgetResult(conn);
     if (!result) return rows > 0;
-    rows += lph_pq.PQntuples(result);
-    lph_pq.PQclear(result);
+    rows += PQntuples(result);
+    PQclear(result);
   }
   return false;
 }
@@ -243,7 +218,7 @@ static bool copy_item(const PQconninfoOption *list, int index, char out[ITEM_SIZ
 
 static PGconn *find_promoted(const lph_pg *pg, const char *question) {
   char host[ITEM_SIZE] = "", address[ITEM_SIZE] = "", port[ITEM_SIZE] = "";
-  PQconninfoOption *options = lph_pq.PQconninfo(pg->conn);
+  PQconninfoOption *options = PQconninfo(pg->conn);
   PGconn *conn = NULL;
   for (int i = 0; options; i++) {
     bool has_host = copy_item(find_option(options, "host"), i, host);
@@ -252,10 +227,10 @@ static PGconn *find_promoted(const lph_pg *pg, const char *question) {
     copy_item(find_option(options, "port"), i, port); /* a single port holds for all hosts */
     conn = open_connection(pg, (server){host, address, *port ? port : "5432", "any"}, true);
     if (has_row(pg, conn, question)) break;
-    lph_pq.PQfinish(conn);
+    PQfinish(conn);
     conn = NULL;
   }
-  lph_pq.PQconninfoFree(options);
+  PQconninfoFree(options);
   return conn;
 }
 
@@ -263,14 +238,13 @@ int lph_pg_connect(lph_pg *pg) {
   if (pg->conn) return 0;
   pg->conn = open_connection(pg, (server){0}, true);
   if (!pg->conn) return lph_pg_fail(pg, PH_ENOMEM, "out of memory");
-  const char *question =
-      lph_pq.PQstatus(pg->conn) == CONNECTION_OK ? NULL : question_after(pg->conn);
+  const char *question = PQstatus(pg->conn) == CONNECTION_OK ? NULL : question_after(pg->conn);
   PGconn *promoted = question ? find_promoted(pg, question) : NULL;
   pg->is_promoted = promoted != NULL;
   if (promoted) {
-    lph_pq.PQfinish(pg->conn);
+    PQfinish(pg->conn);
     pg->conn = promoted;
   }
-  bool is_usable = lph_pq.PQstatus(pg->conn) == CONNECTION_OK && lph_pg_configure(pg, pg->conn);
+  bool is_usable = PQstatus(pg->conn) == CONNECTION_OK && lph_pg_configure(pg, pg->conn);
   return is_usable ? 0 : lph_pg_fail_connection(pg);
 }

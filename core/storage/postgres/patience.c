@@ -31,7 +31,7 @@ lph_patience lph_patience_begin(lph_pg *pg, size_t bytes) {
 }
 
 void lph_patience_end(lph_patience *w) {
-  if (w->probe) lph_pq.PQfinish(w->probe);
+  if (w->probe) PQfinish(w->probe);
   w->probe = NULL;
   w->step = LPH_PROBE_FAILED;
 }
@@ -56,14 +56,14 @@ static void connect_probe(lph_patience *w) {
   w->probe = lph_pg_connect_beside(w->pg);
   w->step = LPH_PROBE_CONNECTS;
   w->events = POLLOUT;
-  if (lph_pq.PQstatus(w->probe) == CONNECTION_BAD) lph_patience_end(w);
+  if (PQstatus(w->probe) == CONNECTION_BAD) lph_patience_end(w);
 }
 
 static void ask(lph_patience *w) {
   const char *tag = w->pg->tag;
   w->step = LPH_PROBE_ASKS;
   w->events = POLLIN;
-  if (!lph_pq.PQsendQueryParams(w->probe, QUESTION, 1, NULL, &tag, NULL, NULL, LPH_PQ_TEXT))
+  if (!PQsendQueryParams(w->probe, QUESTION, 1, NULL, &tag, NULL, NULL, LPH_PQ_TEXT))
     lph_patience_end(w);
 }
 
@@ -79,7 +79,7 @@ static void take_answer(lph_patience *w, int answer) {
 
 static void continue_connecting(lph_patience *w) {
   ph_stdio_hold();
-  PostgresPollingStatusType status = lph_pq.PQconnectPoll(w->probe);
+  PostgresPollingStatusType status = PQconnectPoll(w->probe);
   ph_stdio_release();
   if (status == PGRES_POLLING_READING || status == PGRES_POLLING_WRITING)
     w->events = status == PGRES_POLLING_READING ? POLLIN : POLLOUT;
@@ -91,15 +91,15 @@ static void continue_connecting(lph_patience *w) {
 
 static void receive_answer(lph_patience *w) {
   if (!lph_pq_receive(w->probe)) lph_patience_end(w);
-  while (w->step == LPH_PROBE_ASKS && !lph_pq.PQisBusy(w->probe)) {
-    PGresult *result = lph_pq.PQgetResult(w->probe);
+  while (w->step == LPH_PROBE_ASKS && !PQisBusy(w->probe)) {
+    PGresult *result = PQgetResult(w->probe);
     if (!result)
       w->step = LPH_PROBE_IDLE;
-    else if (lph_pq.PQntuples(result) == 1)
-      take_answer(w, *lph_pq.PQgetvalue(result, 0, 0));
+    else if (PQntuples(result) == 1)
+      take_answer(w, *PQgetvalue(result, 0, 0));
     else
       lph_patience_end(w);
-    lph_pq.PQclear(result);
+    PQclear(result);
   }
 }
 
@@ -126,7 +126,7 @@ static int judge(lph_patience *w) {
 /* The first slice proves nothing: a pooler without a server takes the request too. */
 static int end_slice(lph_patience *w) {
   int unsent = 0;
-  (void)ioctl(lph_pq.PQsocket(w->pg->conn), SIOCOUTQ, &unsent);
+  (void)ioctl(PQsocket(w->pg->conn), SIOCOUTQ, &unsent);
   bool has_progressed = w->slices++ > 0 && (w->has_moved || unsent != w->unsent);
   w->unsent = unsent;
   w->has_moved = false;
@@ -151,9 +151,9 @@ static int wait_once(lph_patience *w, bool writes) {
     int err = pg->is_patient ? 0 : end_slice(w);
     if (err) return err;
   }
-  struct pollfd fds[] = {{lph_pq.PQsocket(pg->conn), POLLIN | (writes ? POLLOUT : 0), 0},
+  struct pollfd fds[] = {{PQsocket(pg->conn), POLLIN | (writes ? POLLOUT : 0), 0},
                          {pg->interrupt, POLLIN, 0},
-                         {lph_pq.PQsocket(w->probe), w->events, 0}};
+                         {PQsocket(w->probe), w->events, 0}};
   int64_t ms = (int64_t)(w->slice_end - ph_now(&pg->env)) / (int64_t)PH_MS(1) + 1;
   if (poll(fds, 3, ms > 0 ? (int)ms : 0) < 0)
     return errno == EINTR ? 0 : lph_pg_fail(pg, PH_ENOMEM, "out of memory");
@@ -165,10 +165,10 @@ static int wait_once(lph_patience *w, bool writes) {
 
 int lph_patience_await(lph_patience *w) {
   lph_pg *pg = w->pg;
-  int backend = lph_pq.PQbackendPID(pg->conn), err = 0;
+  int backend = PQbackendPID(pg->conn), err = 0;
   while (!err) {
-    int unsent = lph_pq.PQflush(pg->conn);
-    if (unsent >= 0 && !lph_pq.PQisBusy(pg->conn)) return 0;
+    int unsent = PQflush(pg->conn);
+    if (unsent >= 0 && !PQisBusy(pg->conn)) return 0;
     err = unsent < 0 ? lph_pg_fail_connection(pg) : wait_once(w, unsent);
   }
   if (!pg->abandoned) pg->abandoned = backend;

@@ -1,8 +1,8 @@
 /* A connection to PostgreSQL that executes the requests of hub/database.h with schema.sql.
  *
- * libpq is loaded on first use. All functions block, and one thread at a time may use a connection.
- * Statements are unnamed and keep nothing in the server's session, so they pass through poolers in
- * transaction mode. `why` never contains a password.
+ * All functions block, and one thread at a time may use a connection. Statements are unnamed and
+ * keep nothing in the server's session, so they pass through poolers in transaction mode. `why`
+ * never contains a password.
  *
  * libpq.c connects, statement.c runs statements, patience.c decides how long to wait for them,
  * setup.c creates the schema, and postgres.c translates requests. */
@@ -43,8 +43,7 @@ typedef struct lph_pg {
   ph_buf load_ops;                     /* uint32_t: the number of each one's claim */
 } lph_pg;
 
-/* PH_ECONFIG: libpq refuses the string. PH_ESTORAGE: libpq is missing. PH_ENOMEM. lph_pg_deinit
- * follows in any case. */
+/* PH_ECONFIG: libpq refuses the string. PH_ENOMEM. lph_pg_deinit follows in any case. */
 int lph_pg_init(lph_pg *pg, const char *target) PH_MUST_CHECK;
 void lph_pg_deinit(lph_pg *pg);
 

@@ -123,7 +123,7 @@ void lph_files_unwatch(lph_files *f) {
 /* Fills in st_dev and st_ino, without asking for the file's times. Once these were read, Linux
  * gives the next write an exact time, and the next sync has to write the inode too. */
 static int identify(const char *path, struct stat *st) {
-#ifdef STATX_INO
+#ifdef STATX_INO /* musl has statx only since 1.2.5 */
   struct statx x;
   if (statx(AT_FDCWD, path, 0, STATX_INO, &x) == 0) {
     st->st_dev = makedev(x.stx_dev_major, x.stx_dev_minor);

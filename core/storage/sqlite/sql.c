@@ -32,10 +32,7 @@ int lph_db_system_error(lph_db *db) {
 }
 
 static bool is_failed_read(int code) {
-#ifdef SQLITE_IOERR_CORRUPTFS
-  if (code == SQLITE_IOERR_CORRUPTFS) return true;
-#endif
-  return code == SQLITE_IOERR_READ;
+  return code == SQLITE_IOERR_READ || code == SQLITE_IOERR_CORRUPTFS;
 }
 
 bool lph_sql_is_read_error(int code) {

@@ -162,7 +162,7 @@ static int connection_receive(lua_State *L) {
 /* connection:backend() -> the process id that the server or the pooler has announced */
 static int connection_backend(lua_State *L) {
   const connection *c = check_connection(L, IDLE);
-  lua_pushinteger(L, c->pg.conn ? lph_pq.PQbackendPID(c->pg.conn) : 0);
+  lua_pushinteger(L, c->pg.conn ? PQbackendPID(c->pg.conn) : 0);
   return 1;
 }
 

@@ -1,34 +1,15 @@
-/* Reads WebSocket frames from a non-blocking socket with wslay, which is loaded on first use.
+/* Reads WebSocket frames from a non-blocking socket with wslay.
  *
  * Only wslay's frame layer is used. Its message layer takes 8 KiB for each idle connection,
  * allocates the length that a frame claims, and queues pongs without a limit. The frame layer's
  * context has 4 KiB, and a reader keeps one only while it holds unread input. */
-#include <dlfcn.h>
 #include <errno.h>
-#include <pthread.h>
 #include <sys/socket.h>
 #include <wslay/wslay.h>
 
 #include "gateway/gateway.h"
-#include "net/tcp/loop.h"
 
 static const char *const reader_name = "phub.frame_reader";
-
-static struct {
-  __typeof__(wslay_frame_context_init) *init;
-  __typeof__(wslay_frame_context_free) *free;
-  __typeof__(wslay_frame_recv) *recv;
-} wslay;
-
-static void load(void) {
-  ph_stdio_hold();
-  void *library = dlopen("libwslay.so.1", RTLD_NOW | RTLD_LOCAL);
-  ph_stdio_release();
-  if (!library) return;
-  *(void **)&wslay.init = dlsym(library, "wslay_frame_context_init");
-  *(void **)&wslay.free = dlsym(library, "wslay_frame_context_free");
-  *(void **)&wslay.recv = dlsym(library, "wslay_frame_recv");
-}
 
 typedef struct reader {
   wslay_frame_context_ptr context;
@@ -48,7 +29,7 @@ static ssize_t receive(uint8_t *buffer, size_t size, int flags, void *user) {
 }
 
 static void release(reader *r) {
-  if (r->context) wslay.free(r->context);
+  if (r->context) wslay_frame_context_free(r->context);
   r->context = NULL;
 }
 
@@ -71,9 +52,9 @@ static int reader_read(lua_State *L) {
   reader *r = luaL_checkudata(L, 1, reader_name);
   struct wslay_frame_iocb frame;
   r->fd = (int)luaL_checkinteger(L, 2);
-  if (!r->context && wslay.init(&r->context, &callbacks, r) != 0)
+  if (!r->context && wslay_frame_context_init(&r->context, &callbacks, r) != 0)
     return lph_raise(L, PH_ENOMEM, NULL);
-  ssize_t n = wslay.recv(r->context, &frame);
+  ssize_t n = wslay_frame_recv(r->context, &frame);
   if (n == WSLAY_ERR_WANT_READ) return push_outcome(L, r, r->has_ended ? "ended" : "wait");
   if (n < 0 || frame.rsv || !frame.mask) return push_outcome(L, r, "invalid");
   lua_pushlstring(L, (const char *)frame.data, frame.data_length);
@@ -96,13 +77,10 @@ static int reader_close(lua_State *L) {
   return 0;
 }
 
-/* frame_reader() -> a reader for one connection, or nothing if wslay is not installed */
+/* frame_reader() -> a reader for one connection */
 static int frame_reader(lua_State *L) {
   static const luaL_Reg methods[] = {
       {"read", reader_read}, {"close", reader_close}, {"__gc", reader_close}, {NULL, NULL}};
-  static pthread_once_t once = PTHREAD_ONCE_INIT;
-  pthread_once(&once, load);
-  if (!wslay.init || !wslay.free || !wslay.recv) return 0;
   reader *r = lua_newuserdatauv(L, sizeof *r, 0);
   *r = (reader){.fd = -1};
   if (luaL_newmetatable(L, reader_name)) {

@@ -257,7 +257,6 @@ static int httpd_start(lua_State *L) {
   ph_buf_init(&s->headers, &s->env);
   luaL_setmetatable(L, httpd_name);
   int rc = ph_httpd_new(ctx->loop, &cfg, &s->httpd);
-  if (rc == PH_ENOTSUP) return lph_error(L, rc, "the gateway needs the library libmicrohttpd");
   if (rc < 0) return lph_error(L, rc, "cannot listen on %s: %s", cfg.listen, ph_err_text(rc));
   return 1;
 }

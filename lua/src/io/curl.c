@@ -1,7 +1,6 @@
 #include "io/curl.h"
 
 #include <curl/curl.h>
-#include <dlfcn.h>
 #include <locale.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -33,38 +32,13 @@ enum { RESULT_TOO_LARGE = 100, MULTI_RESOLVE_THREADS_MAX = 20, MULTI_QUICK_EXIT 
 
 /* ---- The library */
 
-#define FUNCTIONS(X)                                                                               \
-  X(global_init)                                                                                   \
-  X(easy_init)                                                                                     \
-  X(easy_setopt)                                                                                   \
-  X(easy_getinfo)                                                                                  \
-  X(easy_pause)                                                                                    \
-  X(easy_strerror)                                                                                 \
-  X(easy_cleanup)                                                                                  \
-  X(slist_append)                                                                                  \
-  X(slist_free_all)                                                                                \
-  X(multi_init)                                                                                    \
-  X(multi_setopt)                                                                                  \
-  X(multi_add_handle)                                                                              \
-  X(multi_remove_handle) X(multi_socket_action) X(multi_info_read) X(multi_cleanup)
+static bool is_initialised;
+static locale_t utf8; /* in which libcurl converts host names; 0 if the system lacks it */
 
-static struct {
-#define FIELD(name) __typeof__(curl_##name) *name;
-  FUNCTIONS(FIELD)
-#undef FIELD
-  locale_t utf8; /* in which libcurl converts host names; 0 if the system lacks it */
-  bool is_ready;
-} curl;
-
-static void load(void) {
+static void initialise(void) {
   ph_stdio_hold();
-  void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-  int missing = !library;
-#define FIND(name) missing += !library || !(*(void **)&curl.name = dlsym(library, "curl_" #name));
-  FUNCTIONS(FIND)
-#undef FIND
-  curl.is_ready = !missing && curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
-  curl.utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+  is_initialised = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+  utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
   ph_stdio_release();
 }
 
@@ -127,7 +101,7 @@ static int on_timer(CURLM *multi, long ms, void *arg) {
 
 static int client_close(lua_State *L) {
   client *c = lua_touserdata(L, 1);
-  if (c->multi) curl.multi_cleanup(c->multi);
+  if (c->multi) curl_multi_cleanup(c->multi);
   if (c->epoll >= 0) close(c->epoll);
   if (c->timer >= 0) close(c->timer);
   if (c->queue_event >= 0) close(c->queue_event);
@@ -148,8 +122,8 @@ static int client_open(lua_State *L) {
     lua_pushliteral(L, "phub.http has no network here: give testing.cluster a function http");
     return lua_error(L);
   }
-  pthread_once(&once, load);
-  if (!curl.is_ready) return luaL_error(L, "phub.http needs libcurl (Debian package libcurl4)");
+  pthread_once(&once, initialise);
+  if (!is_initialised) return luaL_error(L, "libcurl could not be initialised");
   client *c = lua_newuserdatauv(L, sizeof *c, 0);
   *c = closed_client;
   ph_list_init(&c->queue);
@@ -159,26 +133,26 @@ static int client_open(lua_State *L) {
   c->epoll = epoll_create1(EPOLL_CLOEXEC);
   c->timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
   c->queue_event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  c->multi = curl.multi_init();
+  c->multi = curl_multi_init();
   ph_stdio_release();
   if (!c->multi || !watch(c, c->timer) || !watch(c, c->queue_event))
     return lph_error(L, c->multi ? PH_EFILES : PH_ENOMEM, NULL);
-  curl.multi_setopt(c->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
-  curl.multi_setopt(c->multi, CURLMOPT_SOCKETDATA, c);
-  curl.multi_setopt(c->multi, CURLMOPT_TIMERFUNCTION, on_timer);
-  curl.multi_setopt(c->multi, CURLMOPT_TIMERDATA, c);
-  curl.multi_setopt(c->multi, CURLMOPT_MAXCONNECTS, (long)IDLE_CONNECTIONS);
+  curl_multi_setopt(c->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
+  curl_multi_setopt(c->multi, CURLMOPT_SOCKETDATA, c);
+  curl_multi_setopt(c->multi, CURLMOPT_TIMERFUNCTION, on_timer);
+  curl_multi_setopt(c->multi, CURLMOPT_TIMERDATA, c);
+  curl_multi_setopt(c->multi, CURLMOPT_MAXCONNECTS, (long)IDLE_CONNECTIONS);
   /* Slow lookups must delay neither other lookups nor the exit. Older versions refuse both options,
    * and start a thread for each lookup. */
-  curl.multi_setopt(c->multi, (CURLMoption)MULTI_RESOLVE_THREADS_MAX, (long)LOOKUP_THREADS);
-  curl.multi_setopt(c->multi, (CURLMoption)MULTI_QUICK_EXIT, 1L);
+  curl_multi_setopt(c->multi, (CURLMoption)MULTI_RESOLVE_THREADS_MAX, (long)LOOKUP_THREADS);
+  curl_multi_setopt(c->multi, (CURLMoption)MULTI_QUICK_EXIT, 1L);
   lua_pushinteger(L, c->epoll);
   return 2;
 }
 
 static void run_socket(const client *c, curl_socket_t fd) {
   int running;
-  curl.multi_socket_action(c->multi, fd, 0, &running);
+  curl_multi_socket_action(c->multi, fd, 0, &running);
 }
 
 /* Handles one ready socket, or the timer. False if there is none. */
@@ -203,7 +177,7 @@ static bool start_next(client *c) {
   eventfd_t count;
   if (ph_list_empty(&c->queue)) (void)eventfd_read(c->queue_event, &count);
   if (!t) return false;
-  if (curl.multi_add_handle(c->multi, t->easy) != CURLM_OK) {
+  if (curl_multi_add_handle(c->multi, t->easy) != CURLM_OK) {
     t->is_done = true; /* its process finds that out when its wait ends */
     t->result = CURLE_OUT_OF_MEMORY;
   }
@@ -214,7 +188,7 @@ static bool start_next(client *c) {
 /* Transfers under way come first, but each slice starts at least one new transfer. */
 static void run_slice(client *c) {
   uint64_t end = uv_hrtime() + SLICE_NS;
-  locale_t former = uselocale(curl.utf8);
+  locale_t former = uselocale(utf8);
   start_next(c);
   while ((handle_event(c) || start_next(c)) && uv_hrtime() < end) continue;
   uselocale(former);
@@ -227,9 +201,9 @@ static int client_advance(lua_State *L) {
   run_slice(c);
   lua_newtable(L);
   lua_Integer count = 0;
-  for (const CURLMsg *m; (m = curl.multi_info_read(c->multi, &left));) {
+  for (const CURLMsg *m; (m = curl_multi_info_read(c->multi, &left));) {
     transfer *t = NULL;
-    curl.easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t);
+    curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t);
     t->is_done = true;
     t->result = m->data.result;
     lua_pushinteger(L, t->id);
@@ -253,7 +227,7 @@ static int client_wake(lua_State *L) {
 
 static long status_of(const transfer *t) {
   long status = 0;
-  curl.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
+  curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
   return status;
 }
 
@@ -295,7 +269,6 @@ static size_t on_body(const char *bytes, size_t size, size_t n, void *arg) {
   return t->is_too_large || ph_buf_append(&t->body, bytes, n) ? 0 : n;
 }
 
-#if CURL_AT_LEAST_VERSION(7, 80, 0)
 /* Is called before each sending. If a kept connection ends without a response, libcurl sends the
  * request again over a new one, whatever its method. */
 static int on_connected(void *arg, char *remote, char *local, int remote_port, int local_port) {
@@ -305,7 +278,6 @@ static int on_connected(void *arg, char *remote, char *local, int remote_port, i
   t->is_sent = true;
   return CURL_PREREQFUNC_OK;
 }
-#endif
 
 /* Programs that the node starts must not inherit the connection. */
 static curl_socket_t open_socket(void *arg, curlsocktype purpose, const struct curl_sockaddr *to) {
@@ -317,7 +289,7 @@ static curl_socket_t open_socket(void *arg, curlsocktype purpose, const struct c
 }
 
 /* The functions that follow return true if libcurl has accepted all their settings. */
-#define SET(option, value) (curl.easy_setopt(t->easy, CURLOPT_##option, value) == CURLE_OK)
+#define SET(option, value) (curl_easy_setopt(t->easy, CURLOPT_##option, value) == CURLE_OK)
 
 static bool set_callbacks(transfer *t) {
   return SET(PRIVATE, t) && SET(NOSIGNAL, 1L) && SET(OPENSOCKETFUNCTION, open_socket) &&
@@ -326,16 +298,10 @@ static bool set_callbacks(transfer *t) {
 }
 
 static bool set_sending(transfer *t, bool is_fresh) {
-#if CURL_AT_LEAST_VERSION(7, 80, 0)
-  if (!SET(PREREQFUNCTION, on_connected) || !SET(PREREQDATA, t)) return false;
-#else
-  t->is_sent = true;
-  is_fresh = is_fresh || !t->is_repeatable;
-#endif
-  return SET(FRESH_CONNECT, (long)is_fresh);
+  return SET(PREREQFUNCTION, on_connected) && SET(PREREQDATA, t) &&
+         SET(FRESH_CONNECT, (long)is_fresh);
 }
 
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
 /* For how many seconds libcurl may have cached this file of CAs: since the file has changed, but at
  * least 1, because 0 would parse it for each connection. */
 static long ca_cache_seconds(client *c, const char *path) {
@@ -346,15 +312,11 @@ static long ca_cache_seconds(client *c, const char *path) {
   uint64_t seconds = (uv_hrtime() - c->ca_seen_at) / 1000000000;
   return seconds < 1 ? 1 : seconds > MAX_CA_CACHE_S ? MAX_CA_CACHE_S : (long)seconds;
 }
-#endif
 
-/* The system's CAs and those of SSL_CERT_FILE, which libcurl does not read itself. An older libcurl
- * does not name the system's file, but keeps its directory. */
+/* The system's CAs and those of SSL_CERT_FILE, which libcurl does not read itself. */
 static const char *default_ca(const transfer *t) {
   const char *system = NULL;
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
-  curl.easy_getinfo(t->easy, CURLINFO_CAINFO, &system);
-#endif
+  curl_easy_getinfo(t->easy, CURLINFO_CAINFO, &system);
   return lph_ca_bundle_join(&t->client->default_cas, system, getenv("SSL_CERT_FILE"));
 }
 
@@ -371,12 +333,8 @@ static bool set_connection(transfer *t, const char *ca) {
     ca = default_ca(t);
     if (ca && !SET(CAINFO, ca)) return false;
   }
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
   if (ca) (void)(SET(CAPATH, NULL) && SET(CA_CACHE_TIMEOUT, ca_cache_seconds(t->client, ca)));
   return SET(QUICK_EXIT, 1L) && SET(PROTOCOLS_STR, "http,https");
-#else
-  return SET(PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
-#endif
 }
 
 static bool set_method(transfer *t, const char *method, const char *body, size_t n) {
@@ -387,7 +345,7 @@ static bool set_method(transfer *t, const char *method, const char *body, size_t
 
 static bool set_headers(transfer *t, lua_State *L, int lines) {
   for (lua_Integer i = 1; lua_rawgeti(L, lines, i) == LUA_TSTRING; lua_pop(L, 1), i++) {
-    struct curl_slist *longer = curl.slist_append(t->headers, lua_tostring(L, -1));
+    struct curl_slist *longer = curl_slist_append(t->headers, lua_tostring(L, -1));
     if (!longer) return false;
     t->headers = longer;
   }
@@ -400,9 +358,9 @@ static int transfer_close(lua_State *L) {
   if (!t->easy) return 0;
   ph_list_remove(&t->queued);
   ph_list_remove(&t->readable);
-  curl.multi_remove_handle(t->client->multi, t->easy);
-  curl.easy_cleanup(t->easy);
-  curl.slist_free_all(t->headers);
+  curl_multi_remove_handle(t->client->multi, t->easy);
+  curl_easy_cleanup(t->easy);
+  curl_slist_free_all(t->headers);
   ph_buf_deinit(&t->head);
   ph_buf_deinit(&t->body);
   t->easy = NULL;
@@ -433,7 +391,7 @@ static int transfer_begin(lua_State *L) {
   luaL_setmetatable(L, transfer_name);
   lua_pushvalue(L, CLIENT);
   lua_setiuservalue(L, -2, 1);
-  t->easy = curl.easy_init();
+  t->easy = curl_easy_init();
   bool is_set = t->easy && set_callbacks(t) && set_sending(t, lua_toboolean(L, FRESH)) &&
                 set_connection(t, ca) && SET(URL, luaL_checkstring(L, URL)) &&
                 SET(ACCEPT_ENCODING, lua_toboolean(L, DECODES) ? "" : NULL) &&
@@ -487,7 +445,7 @@ static void set_bytes(lua_State *L, const char *field, const ph_buf *b) {
 
 /* The message is a constant, because libcurl's detailed messages may quote the URL. */
 static void set_failure(lua_State *L, const transfer *t) {
-  const char *code = code_of(t->result), *message = curl.easy_strerror(t->result);
+  const char *code = code_of(t->result), *message = curl_easy_strerror(t->result);
   if (is_too_large(t)) {
     code = "too_large";
     message = "the response is too large";
@@ -514,7 +472,7 @@ static int transfer_result(lua_State *L) {
   lua_pushinteger(L, status_of(t));
   lua_setfield(L, -2, "status");
   set_bytes(L, "body", &t->body);
-  curl.easy_getinfo(t->easy, CURLINFO_REDIRECT_URL, &location);
+  curl_easy_getinfo(t->easy, CURLINFO_REDIRECT_URL, &location);
   set_string(L, "location", location);
   return 1;
 }
@@ -528,7 +486,7 @@ static int transfer_read(lua_State *L) {
   ph_buf_reset(&t->body);
   if (!t->is_paused || t->is_done) return 1;
   t->is_paused = false;
-  t->result = curl.easy_pause(t->easy, CURLPAUSE_CONT);
+  t->result = curl_easy_pause(t->easy, CURLPAUSE_CONT);
   t->is_done = t->result != CURLE_OK;
   return 1;
 }
@@ -552,8 +510,8 @@ static int transfer_traffic(lua_State *L) {
   const transfer *t = luaL_checkudata(L, 1, transfer_name);
   curl_off_t sent = 0, received = 0;
   if (!t->easy) return 0;
-  curl.easy_getinfo(t->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
-  curl.easy_getinfo(t->easy, CURLINFO_SIZE_DOWNLOAD_T, &received);
+  curl_easy_getinfo(t->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
+  curl_easy_getinfo(t->easy, CURLINFO_SIZE_DOWNLOAD_T, &received);
   lua_pushinteger(L, sent + received + (lua_Integer)t->head_bytes);
   return 1;
 }

@@ -1,4 +1,4 @@
-/* Outgoing HTTP for phub.http, on libcurl's multi interface. libcurl is loaded on first use.
+/* Outgoing HTTP for phub.http, on libcurl's multi interface.
  *
  * A client keeps libcurl's sockets and its timer in one epoll set. Nothing here waits:
  * lua/phub/http/exchange.lua waits for that set, and then has the client do what is due, for a few

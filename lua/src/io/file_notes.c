@@ -56,8 +56,6 @@ static int take(lua_State *L) {
 /* ---- Writes of C libraries. Unlike inotify, fanotify tells whether this process was the writer.
  */
 
-#ifdef FAN_REPORT_DFID_NAME
-
 static int events = -1;
 
 static void open_events(void) {
@@ -106,16 +104,6 @@ static int written(lua_State *L) {
   }
   return 0;
 }
-
-#else /* headers before Linux 5.9 */
-
-static int watch(lua_State *L) {
-  (void)L;
-  return 0;
-}
-#define written watch
-
-#endif
 
 const luaL_Reg lph_file_note_functions[] = {
     {"file_notes_wanted", wanted}, {"file_notes_add", add},         {"file_notes_take", take},

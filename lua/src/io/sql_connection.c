@@ -30,8 +30,8 @@ typedef struct connection {
 
 static void unref(connection *c) {
   if (atomic_fetch_sub(&c->references, 1) > 1) return;
-  if (c->result) lph_pq.PQclear(c->result);
-  if (c->options) lph_pq.PQconninfoFree(c->options);
+  if (c->result) PQclear(c->result);
+  if (c->options) PQconninfoFree(c->options);
   if (c->done >= 0) close(c->done);
   lph_pg_deinit(&c->pg);
   free(c);
@@ -63,7 +63,7 @@ static int fail(lua_State *L, const char *message) {
 }
 
 static int fail_connection(lua_State *L, connection *c) {
-  lph_pg_explain(&c->pg, lph_pq.PQerrorMessage(c->pg.conn));
+  lph_pg_explain(&c->pg, PQerrorMessage(c->pg.conn));
   return fail(L, c->pg.why);
 }
 
@@ -84,7 +84,7 @@ static int connection_option(lua_State *L) {
 
 static void *establish(void *arg) {
   connection *c = arg;
-  if (lph_pg_connect(&c->pg) == 0 && !lph_pq.PQenterPipelineMode(c->pg.conn))
+  if (lph_pg_connect(&c->pg) == 0 && !PQenterPipelineMode(c->pg.conn))
     lph_pg_fail_connection(&c->pg);
   c->is_connecting = false;
   (void)eventfd_write(c->done, 1);
@@ -118,13 +118,13 @@ static int connection_socket(lua_State *L) {
   connection *c = check_open(L);
   if (c->is_connecting) return fail(L, "no connection to the database in time");
   if (!c->pg.conn) return fail(L, c->pg.why);
-  lua_pushinteger(L, lph_pq.PQsocket(c->pg.conn));
+  lua_pushinteger(L, PQsocket(c->pg.conn));
   return 1;
 }
 
 /* pid() -> of the backend, as the peer has sent it at the login */
 static int connection_pid(lua_State *L) {
-  lua_pushinteger(L, lph_pq.PQbackendPID(check_established(L)->pg.conn));
+  lua_pushinteger(L, PQbackendPID(check_established(L)->pg.conn));
   return 1;
 }
 
@@ -133,7 +133,7 @@ static int connection_pid(lua_State *L) {
 static int connection_is_stale(lua_State *L) {
   connection *c = check_open(L);
   if (c->is_connecting) return 0;
-  struct pollfd p = {.fd = lph_pq.PQsocket(c->pg.conn), .events = POLLIN};
+  struct pollfd p = {.fd = PQsocket(c->pg.conn), .events = POLLIN};
   lua_pushboolean(L, p.fd < 0 || poll(&p, 1, 0) > 0);
   return 1;
 }
@@ -162,8 +162,8 @@ static int connection_queue(lua_State *L) {
     formats[i] = types[i] == LPH_PG_BYTEA ? LPH_PQ_BINARY : LPH_PQ_TEXT;
     lua_pop(L, 2);
   }
-  if (!lph_pq.PQsendQueryParams(c->pg.conn, text, (int)count, types, values, lengths, formats,
-                                LPH_PQ_TEXT))
+  if (!PQsendQueryParams(c->pg.conn, text, (int)count, types, values, lengths, formats,
+                         LPH_PQ_TEXT))
     return fail_connection(L, c);
   lua_pushboolean(L, true);
   return 1;
@@ -172,8 +172,8 @@ static int connection_queue(lua_State *L) {
 /* sync() -> true | nil, message. Ends a batch of statements. */
 static int connection_sync(lua_State *L) {
   connection *c = check_established(L);
-  if (!lph_pq.PQpipelineSync(c->pg.conn)) return fail_connection(L, c);
-  lph_pq.PQsetSingleRowMode(c->pg.conn);
+  if (!PQpipelineSync(c->pg.conn)) return fail_connection(L, c);
+  PQsetSingleRowMode(c->pg.conn);
   lua_pushboolean(L, true);
   return 1;
 }
@@ -181,7 +181,7 @@ static int connection_sync(lua_State *L) {
 /* flush() -> the mode to wait for | nil, message */
 static int connection_flush(lua_State *L) {
   connection *c = check_established(L);
-  int rc = lph_pq.PQflush(c->pg.conn);
+  int rc = PQflush(c->pg.conn);
   if (rc < 0) return fail_connection(L, c);
   lua_pushstring(L, rc ? "rw" : "r");
   return 1;
@@ -191,7 +191,7 @@ static int connection_flush(lua_State *L) {
 
 static int unread_bytes(const connection *c) {
   int count = 0;
-  return ioctl(lph_pq.PQsocket(c->pg.conn), FIONREAD, &count) == 0 ? count : 0;
+  return ioctl(PQsocket(c->pg.conn), FIONREAD, &count) == 0 ? count : 0;
 }
 
 /* receive(counts) -> a lower bound of the bytes that it has read | nil, message. libpq does not
@@ -206,15 +206,15 @@ static int connection_receive(lua_State *L) {
 }
 
 static int push_row(lua_State *L, const PGresult *result) {
-  int count = lph_pq.PQnfields(result);
+  int count = PQnfields(result);
   lua_Integer bytes = ROW_BYTES;
   lua_pushliteral(L, "row");
   lua_createtable(L, count, 0);
   for (int i = 0; i < count; i++) {
-    int length = lph_pq.PQgetlength(result, 0, i);
-    bytes += VALUE_BYTES + (lph_pq.PQftype(result, i) == LPH_PG_BYTEA ? length / 2 : length);
-    if (lph_pq.PQgetisnull(result, 0, i)) continue;
-    lua_pushlstring(L, lph_pq.PQgetvalue(result, 0, i), (size_t)length);
+    int length = PQgetlength(result, 0, i);
+    bytes += VALUE_BYTES + (PQftype(result, i) == LPH_PG_BYTEA ? length / 2 : length);
+    if (PQgetisnull(result, 0, i)) continue;
+    lua_pushlstring(L, PQgetvalue(result, 0, i), (size_t)length);
     lua_rawseti(L, -2, i + 1);
   }
   lua_pushinteger(L, bytes);
@@ -222,28 +222,28 @@ static int push_row(lua_State *L, const PGresult *result) {
 }
 
 static int push_done(lua_State *L, PGresult *result) {
-  int count = lph_pq.PQnfields(result);
+  int count = PQnfields(result);
   lua_pushliteral(L, "done");
   lua_createtable(L, count, 0);
   for (int i = 0; i < count; i++) {
     lua_createtable(L, 0, 2);
-    lph_field(L, "name", lph_pq.PQfname(result, i));
-    lua_pushinteger(L, lph_pq.PQftype(result, i));
+    lph_field(L, "name", PQfname(result, i));
+    lua_pushinteger(L, PQftype(result, i));
     lua_setfield(L, -2, "type");
     lua_rawseti(L, -2, i + 1);
   }
-  lua_pushinteger(L, strtoll(lph_pq.PQcmdTuples(result), NULL, 10));
+  lua_pushinteger(L, strtoll(PQcmdTuples(result), NULL, 10));
   return 3;
 }
 
 static int push_error(lua_State *L, connection *c) {
-  const char *sqlstate = lph_pq.PQresultErrorField(c->result, PG_DIAG_SQLSTATE);
+  const char *sqlstate = PQresultErrorField(c->result, PG_DIAG_SQLSTATE);
   if (!sqlstate) return fail_connection(L, c); /* the error is libpq's own */
   lua_pushliteral(L, "error");
   lua_createtable(L, 0, 3);
   lph_field(L, "sqlstate", sqlstate);
-  lph_field(L, "message", lph_pq.PQresultErrorField(c->result, PG_DIAG_MESSAGE_PRIMARY));
-  lph_field(L, "constraint", lph_pq.PQresultErrorField(c->result, PG_DIAG_CONSTRAINT_NAME));
+  lph_field(L, "message", PQresultErrorField(c->result, PG_DIAG_MESSAGE_PRIMARY));
+  lph_field(L, "constraint", PQresultErrorField(c->result, PG_DIAG_CONSTRAINT_NAME));
   return 2;
 }
 
@@ -252,22 +252,22 @@ static int push_error(lua_State *L, connection *c) {
 static int connection_next(lua_State *L) {
   connection *c = check_established(L);
   PGconn *conn = c->pg.conn;
-  lph_pq.PQclear(c->result);
+  PQclear(c->result);
   c->result = NULL;
   for (int i = 0; i < 2 && !c->result; i++) { /* one NULL lies between two statements */
-    if (lph_pq.PQisBusy(conn)) {
+    if (PQisBusy(conn)) {
       lua_pushliteral(L, "busy");
       lua_pushboolean(L, c->pg.has_notice);
       c->pg.has_notice = false;
       return 2;
     }
-    c->result = lph_pq.PQgetResult(conn);
-    if (!c->result) lph_pq.PQsetSingleRowMode(conn);
+    c->result = PQgetResult(conn);
+    if (!c->result) PQsetSingleRowMode(conn);
   }
   if (c->pg.is_unreplicated) return fail(L, "the commit has not reached the synchronous standby");
-  ExecStatusType status = lph_pq.PQresultStatus(c->result);
+  ExecStatusType status = PQresultStatus(c->result);
   if (status == PGRES_SINGLE_TUPLE) return push_row(L, c->result);
-  if (lph_pq.PQntuples(c->result) > 0) return fail(L, "libpq has refused the single-row mode");
+  if (PQntuples(c->result) > 0) return fail(L, "libpq has refused the single-row mode");
   if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK) return push_done(L, c->result);
   if (status != PGRES_PIPELINE_SYNC && status != PGRES_PIPELINE_ABORTED) return push_error(L, c);
   lua_pushstring(L, status == PGRES_PIPELINE_SYNC ? "synced" : "skipped");

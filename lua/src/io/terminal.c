@@ -1,13 +1,12 @@
-/* The terminal of `phub shell`: Ctrl-C as a descriptor, and line editing by libedit, which is
- * loaded on first use. It reads one key at a time, so the event loop keeps
- * running.
+/* The terminal of `phub shell`: Ctrl-C as a descriptor, and line editing by libedit. It reads one
+ * key at a time, so the event loop keeps running.
  *
  * An OS process has one terminal, so this state is global. Only the command calls these functions.
  */
 #include "io/terminal.h"
 
-#include <dlfcn.h>
 #include <errno.h>
+#include <histedit.h>
 #include <locale.h>
 #include <signal.h>
 #include <stdio.h>
@@ -45,77 +44,50 @@ static int take_interrupt(lua_State *L) {
 
 /* ---- Lines ----------------------------------------------------------------------------------- */
 
-/* From histedit.h, so that phub builds without it. libedit's readline interface would be simpler,
- * but its symbols clash with those of the readline that lua5.4 is linked with. */
-enum { EL_PROMPT = 0, EL_EDITOR = 2, EL_HIST = 10, EL_UNBUFFERED = 15 };
-enum { H_SETSIZE = 1, H_ENTER = 10 };
-typedef struct history_event {
-  int number;
-  const char *text;
-} history_event;
+/* libedit's readline interface would be simpler, but its symbols clash with those of the readline
+ * that lua5.4 is linked with. Those of histedit.h do not. */
 
 enum { HISTORY_LINES = 1000, CTRL_D = 4 };
 
 static struct {
-  void *(*init)(const char *program, FILE *in, FILE *out, FILE *errors);
-  int (*set)(void *line, int option, ...);
-  const char *(*gets)(void *line, int *count);
-  void *(*history_init)(void);
-  int (*history)(void *history, history_event *event, int operation, ...);
-} libedit;
-
-static struct {
-  enum { UNLOADED, RESTING, EDITING } state;
-  void *line, *history;
+  enum { UNOPENED, RESTING, EDITING } state;
+  EditLine *line;
+  History *history;
   char prompt[8];
 } editor;
 
 /* Leaving the unbuffered mode restores the terminal. */
 static void stop_editing(void) {
   if (editor.state != EDITING) return;
-  libedit.set(editor.line, EL_UNBUFFERED, 0);
+  el_set(editor.line, EL_UNBUFFERED, 0);
   editor.state = RESTING;
 }
 
-static char *get_prompt(void *line) {
+static char *get_prompt(EditLine *line) {
   (void)line;
   return editor.prompt;
 }
 
-static bool load_library(void) {
-  void *library = dlopen("libedit.so.2", RTLD_NOW | RTLD_LOCAL);
-  if (!library) library = dlopen("libedit.so.0", RTLD_NOW | RTLD_LOCAL); /* outside Debian */
-  if (!library) return false;
-  *(void **)&libedit.init = dlsym(library, "el_init");
-  *(void **)&libedit.set = dlsym(library, "el_set");
-  *(void **)&libedit.gets = dlsym(library, "el_gets");
-  *(void **)&libedit.history_init = dlsym(library, "history_init");
-  *(void **)&libedit.history = dlsym(library, "history");
-  return libedit.init && libedit.set && libedit.gets && libedit.history_init && libedit.history;
-}
-
 static bool open_editor(void) {
-  history_event event;
-  if (!load_library()) return false;
+  HistEvent event;
   (void)setlocale(LC_CTYPE, ""); /* for characters of several bytes */
-  editor.line = libedit.init("phub", stdin, stdout, stderr);
-  editor.history = libedit.history_init();
+  editor.line = el_init("phub", stdin, stdout, stderr);
+  editor.history = history_init();
   if (!editor.line || !editor.history) return false;
-  libedit.history(editor.history, &event, H_SETSIZE, HISTORY_LINES);
-  libedit.set(editor.line, EL_HIST, libedit.history, editor.history);
-  libedit.set(editor.line, EL_PROMPT, get_prompt);
-  libedit.set(editor.line, EL_EDITOR, "emacs");
+  history(editor.history, &event, H_SETSIZE, HISTORY_LINES);
+  el_set(editor.line, EL_HIST, history, editor.history);
+  el_set(editor.line, EL_PROMPT, get_prompt);
+  el_set(editor.line, EL_EDITOR, "emacs");
   return true;
 }
 
-/* edit_begin(prompt) -> false unless the input and the output are a terminal and libedit is there
- */
+/* edit_begin(prompt) -> false unless the input and the output are a terminal */
 static int edit_begin(lua_State *L) {
   snprintf(editor.prompt, sizeof editor.prompt, "%s", luaL_checkstring(L, 1));
   bool is_terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
-  if (editor.state == UNLOADED && is_terminal && open_editor()) editor.state = RESTING;
+  if (editor.state == UNOPENED && is_terminal && open_editor()) editor.state = RESTING;
   if (editor.state == RESTING) {
-    libedit.set(editor.line, EL_UNBUFFERED, 1);
+    el_set(editor.line, EL_UNBUFFERED, 1);
     editor.state = EDITING;
   }
   lua_pushboolean(L, editor.state == EDITING);
@@ -125,10 +97,10 @@ static int edit_begin(lua_State *L) {
 /* edit_key(), when the input is readable -> true and the line once it is entered, or true alone at
  * the end of the input. The line joins the history. */
 static int edit_key(lua_State *L) {
-  history_event event;
+  HistEvent event;
   int count = 0;
   if (editor.state != EDITING) return 0;
-  const char *text = libedit.gets(editor.line, &count); /* the line so far */
+  const char *text = el_gets(editor.line, &count); /* the line so far */
   bool has_text = text && count > 0;
   bool is_at_end = has_text ? count == 1 && text[0] == CTRL_D : !isatty(STDIN_FILENO);
   bool is_entered = has_text && text[count - 1] == '\n';
@@ -136,7 +108,7 @@ static int edit_key(lua_State *L) {
   lua_pushboolean(L, true);
   if (is_at_end) return 1;
   const char *line = lua_pushlstring(L, text, (size_t)count - 1);
-  if (line[0]) libedit.history(editor.history, &event, H_ENTER, line);
+  if (line[0]) history(editor.history, &event, H_ENTER, line);
   return 2;
 }
 

@@ -1,8 +1,7 @@
 #include "io/zones.h"
 
-#include <dlfcn.h>
+#include <glib.h>
 #include <limits.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,31 +9,6 @@
 #include "io/io.h"
 #include "preempt/pieces.h"
 #include "values/values.h"
-
-/* ---- The library. These declarations are those of GLib 2.68, so the build needs no header. */
-
-typedef struct time_zone time_zone;
-enum { TIME_TYPE_UNIVERSAL = 2 };
-
-static struct {
-  time_zone *(*new_identifier)(const char *identifier);
-  int (*find_interval)(time_zone *zone, int type, int64_t time);
-  int32_t (*get_offset)(time_zone *zone, int interval);
-  void (*unref)(time_zone *zone);
-  bool is_ready;
-} glib;
-
-static void load(void) {
-  ph_stdio_hold();
-  void *library = dlopen("libglib-2.0.so.0", RTLD_NOW | RTLD_LOCAL);
-  ph_stdio_release();
-#define FIND(name) (*(void **)&glib.name = dlsym(library, "g_time_zone_" #name))
-  glib.is_ready =
-      library && FIND(new_identifier) && FIND(find_interval) && FIND(get_offset) && FIND(unref);
-#undef FIND
-}
-
-/* ---- Zones */
 
 static const char zone_name[] = "phub.zone";
 
@@ -70,20 +44,21 @@ static bool follow_link(const char *directory, char name[NAME_BYTES]) {
   return is_found;
 }
 
-static time_zone *find_zone(const char *directory, const char *wanted) {
+static GTimeZone *find_zone(const char *directory, const char *wanted) {
   char path[PATH_MAX], name[NAME_BYTES];
   snprintf(name, sizeof name, "%s", wanted);
   for (int links = 0; links <= MAX_LINKS; links++) {
     /* cppcheck-suppress returnDanglingLifetime ; GLib copies the path */
-    if (join_path(path, directory, name) && is_zone_file(path)) return glib.new_identifier(path);
+    if (join_path(path, directory, name) && is_zone_file(path))
+      return g_time_zone_new_identifier(path);
     if (!follow_link(directory, name)) break;
   }
   return NULL;
 }
 
 static int zone_close(lua_State *L) {
-  time_zone **zone = lua_touserdata(L, 1);
-  if (*zone) glib.unref(*zone);
+  GTimeZone **zone = lua_touserdata(L, 1);
+  if (*zone) g_time_zone_unref(*zone);
   *zone = NULL;
   return 0;
 }
@@ -91,31 +66,26 @@ static int zone_close(lua_State *L) {
 /* open(name) -> zone; or nil and a message. The caller has checked that the name is a relative path
  * without dots. GLib gets the whole path, since it would take some names for POSIX rules. */
 static int zone_open(lua_State *L) {
-  static pthread_once_t once = PTHREAD_ONCE_INIT;
   const char *name = luaL_checkstring(L, 1), *directory = getenv("TZDIR");
-  pthread_once(&once, load);
   if (!directory || directory[0] != '/') directory = "/usr/share/zoneinfo";
-  time_zone **zone = lua_newuserdatauv(L, sizeof(time_zone *), 0);
+  GTimeZone **zone = lua_newuserdatauv(L, sizeof(GTimeZone *), 0);
   *zone = NULL;
   luaL_setmetatable(L, zone_name);
   ph_stdio_hold();
-  if (glib.is_ready) *zone = find_zone(directory, name);
+  *zone = find_zone(directory, name);
   ph_stdio_release();
   if (*zone) return 1;
   lua_pushnil(L);
-  if (glib.is_ready)
-    lua_pushfstring(L, "%s (Debian package tzdata) has no zone \"%s\"", directory, name);
-  else
-    lua_pushliteral(L, "time zones need GLib 2.68 or later (Debian package libglib2.0-0)");
+  lua_pushfstring(L, "%s (Debian package tzdata) has no zone \"%s\"", directory, name);
   return 2;
 }
 
 /* offset(zone, seconds since 1970) -> the seconds by which local time is ahead of UTC then */
 static int zone_offset(lua_State *L) {
-  time_zone *zone = *(time_zone **)luaL_checkudata(L, 1, zone_name);
+  GTimeZone *zone = *(GTimeZone **)luaL_checkudata(L, 1, zone_name);
   luaL_argcheck(L, zone != NULL, 1, "the zone is closed");
-  int interval = glib.find_interval(zone, TIME_TYPE_UNIVERSAL, luaL_checkinteger(L, 2));
-  lua_pushinteger(L, glib.get_offset(zone, interval));
+  int interval = g_time_zone_find_interval(zone, G_TIME_TYPE_UNIVERSAL, luaL_checkinteger(L, 2));
+  lua_pushinteger(L, g_time_zone_get_offset(zone, interval));
   return 1;
 }
 

@@ -1,5 +1,5 @@
-/* The UTC offsets of time zones, for lua/phub/cron. GLib reads the system's tzdata, and is loaded
- * on first use. The process's own time zone is neither read nor changed. */
+/* The UTC offsets of time zones, for lua/phub/cron. GLib reads the system's tzdata.
+ * The process's own time zone is neither read nor changed. */
 #ifndef LPH_ZONES_H
 #define LPH_ZONES_H
 

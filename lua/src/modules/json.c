@@ -1,8 +1,7 @@
-/* The functions behind phub.json. jansson reads the text, and is loaded on first use. json_write.c
- * writes it, which is several times faster than through jansson's tree.
+/* The functions behind phub.json. jansson reads the text. json_write.c writes it, which is several
+ * times faster than through jansson's tree.
  *
  * A userdata on the stack owns the tree, so a Lua error frees everything. */
-#include <dlfcn.h>
 #include <jansson.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -17,44 +16,12 @@
 #include "process/once.h"
 #include "values/values.h"
 
-/* ---- The library */
+/* ---- jansson's trees */
 
-#define FUNCTIONS(X)                                                                               \
-  X(loadb)                                                                                         \
-  X(dumps)                                                                                         \
-  X(delete)                                                                                        \
-  X(integer_value)                                                                                 \
-  X(real_value)                                                                                    \
-  X(string_value)                                                                                  \
-  X(string_length)                                                                                 \
-  X(array_size)                                                                                    \
-  X(array_get)                                                                                     \
-  X(object_seed)                                                                                   \
-  X(object_size)                                                                                   \
-  X(object_iter)                                                                                   \
-  X(object_iter_next)                                                                              \
-  X(object_iter_key)                                                                               \
-  X(object_iter_value)
-
-static struct {
-#define FIELD(name) __typeof__(json_##name) *name;
-  FUNCTIONS(FIELD)
-#undef FIELD
-  bool complete;
-} jansson;
-
-static void load(void) {
+/* Opens /dev/urandom. */
+static void seed_hashes(void) {
   ph_stdio_hold();
-  void *library = dlopen("libjansson.so.4", RTLD_NOW | RTLD_LOCAL);
-  if (library) {
-    jansson.complete = true;
-#define FIND(name)                                                                                 \
-  *(void **)&jansson.name = dlsym(library, "json_" #name);                                         \
-  jansson.complete = jansson.complete && jansson.name;
-    FUNCTIONS(FIND)
-#undef FIND
-  }
-  if (jansson.complete) jansson.object_seed(0); /* opens /dev/urandom */
+  json_object_seed(0);
   ph_stdio_release();
 }
 
@@ -67,7 +34,7 @@ typedef struct tree {
 
 static int tree_close(lua_State *L) {
   tree *t = lua_touserdata(L, 1);
-  if (t->root) jansson.delete(t->root);
+  json_decref(t->root);
   free(t->text);
   *t = (tree){0};
   return 0;
@@ -76,9 +43,7 @@ static int tree_close(lua_State *L) {
 /* [-0, +1] */
 static tree *push_tree(lua_State *L) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
-  pthread_once(&once, load);
-  if (!jansson.complete)
-    luaL_error(L, "phub.json needs jansson 2.14 or later (Debian package libjansson4)");
+  pthread_once(&once, seed_hashes);
   tree *t = lua_newuserdatauv(L, sizeof *t, 0);
   *t = (tree){0};
   luaL_setmetatable(L, tree_name);
@@ -134,10 +99,10 @@ static const char *describe_problem(const decoder *d) {
 static bool push_value(decoder *d, json_t *value, lua_Integer levels);
 
 static bool push_array(decoder *d, const json_t *array, lua_Integer levels) {
-  size_t n = jansson.array_size(array);
+  size_t n = json_array_size(array);
   lua_createtable(d->L, (int)n, 0);
   for (size_t i = 0; i < n; i++) {
-    if (!push_value(d, jansson.array_get(array, i), levels)) return add_step(d, NULL, i);
+    if (!push_value(d, json_array_get(array, i), levels)) return add_step(d, NULL, i);
     lua_rawseti(d->L, -2, (lua_Integer)i + 1);
   }
   return true;
@@ -145,12 +110,12 @@ static bool push_array(decoder *d, const json_t *array, lua_Integer levels) {
 
 static bool push_object(decoder *d, json_t *object, lua_Integer levels) {
   bool is_empty = true;
-  lua_createtable(d->L, 0, (int)jansson.object_size(object));
-  for (void *at = jansson.object_iter(object); at; at = jansson.object_iter_next(object, at)) {
-    json_t *value = jansson.object_iter_value(at);
+  lua_createtable(d->L, 0, (int)json_object_size(object));
+  for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
+    json_t *value = json_object_iter_value(at);
     if (json_is_null(value)) continue;
-    if (!push_value(d, value, levels)) return add_step(d, jansson.object_iter_key(at), 0);
-    lua_setfield(d->L, -2, jansson.object_iter_key(at));
+    if (!push_value(d, value, levels)) return add_step(d, json_object_iter_key(at), 0);
+    lua_setfield(d->L, -2, json_object_iter_key(at));
     is_empty = false;
   }
   lph_kind_push(d->ctx, d->L, is_empty ? LPH_KIND_JSON_OBJECT : LPH_KIND_JSON_DECODED);
@@ -172,13 +137,13 @@ static bool push_value(decoder *d, json_t *value, lua_Integer levels) {
     return json_is_array(value) ? push_array(d, value, levels - 1)
                                 : push_object(d, value, levels - 1);
   case JSON_STRING:
-    lua_pushlstring(L, jansson.string_value(value), jansson.string_length(value));
+    lua_pushlstring(L, json_string_value(value), json_string_length(value));
     return true;
   case JSON_INTEGER:
-    lua_pushinteger(L, jansson.integer_value(value));
+    lua_pushinteger(L, json_integer_value(value));
     return true;
   case JSON_REAL:
-    lua_pushnumber(L, jansson.real_value(value));
+    lua_pushnumber(L, json_real_value(value));
     return true;
   case JSON_NULL:
     lua_pushlightuserdata(L, NULL);
@@ -229,7 +194,7 @@ static int decode(lua_State *L) {
     return fail(L, "too_large", lua_pushfstring(L, "the JSON text has more than %I values", most));
   tree *t = push_tree(L);
   json_error_t e;
-  t->root = jansson.loadb(text + skipped, n - skipped, FLAGS, &e);
+  t->root = json_loadb(text + skipped, n - skipped, FLAGS, &e);
   if (t->root)
     return push_value(&d, t->root, levels) ? 1 : fail(L, "invalid_json", describe_problem(&d));
   if (!e.text[0] || json_error_code(&e) == json_error_out_of_memory)
@@ -246,10 +211,10 @@ static bool push_old_text(lua_State *L, const char *text, size_t n) {
   enum { FLAGS = JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY };
   tree *t = push_tree(L);
   json_error_t e;
-  t->root = jansson.loadb(text, n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &e);
+  t->root = json_loadb(text, n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &e);
   unsigned digits = t->root ? lph_json_common_digits(text) : 0;
   if (!digits) return false;
-  t->text = jansson.dumps(t->root, FLAGS | JSON_REAL_PRECISION(digits));
+  t->text = json_dumps(t->root, FLAGS | JSON_REAL_PRECISION(digits));
   if (!t->text) lph_raise(L, PH_ENOMEM, NULL);
   lua_pushstring(L, t->text);
   return true;

@@ -89,7 +89,6 @@ static int status_start(lua_State *L) {
   int rc = ph_http_new(ph_rt_loop(ctx->rt), &cfg, &s->http);
   if (rc < 0) {
     ph_free(ctx->env, s);
-    if (rc == PH_ENOTSUP) return lph_error(L, rc, "status needs the library libmicrohttpd");
     return lph_error(L, rc, "status: cannot listen on %s: %s", cfg.listen, ph_err_text(rc));
   }
   ctx->status = s;

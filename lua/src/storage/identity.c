@@ -37,7 +37,7 @@ static int push_database(lua_State *L, const lph_hub *hub) {
   uint64_t id, place;
   if (!lph_client_address(hub, &target, &id, &place)) return 0;
   lua_pushinteger(L, (lua_Integer)(id ^ place));
-  PQconninfoOption *options = lph_pq.PQconninfoParse(target, NULL);
+  PQconninfoOption *options = PQconninfoParse(target, NULL);
   if (!options) return 1;
   char server[1024] = "";
   for (const PQconninfoOption *o = options; o->keyword; o++) {
@@ -45,7 +45,7 @@ static int push_database(lua_State *L, const lph_hub *hub) {
     if (o->val && is_server_keyword(o->keyword))
       snprintf(server + n, sizeof server - n, "%s ", o->val);
   }
-  lph_pq.PQconninfoFree(options);
+  PQconninfoFree(options);
   lua_pushstring(L, server);
   return 2;
 }

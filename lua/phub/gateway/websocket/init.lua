@@ -52,11 +52,9 @@ end
 return function(request, config)
   local refusal = check(request)
   if refusal then return refusal end
-  local reader = core.frame_reader()
-  if not reader then return response.error(501, "not_supported", "WebSockets need the library libwslay") end
   local accept = encodings.base64(core.digest("sha1", request.headers["sec-websocket-key"] .. GUID))
   local function stream(socket)
-    local connection = Connection.new(socket, reader, config.io_timeout)
+    local connection = Connection.new(socket, core.frame_reader(), config.io_timeout)
     connection:start(Session.new(connection, config))
   end
   local headers = { Upgrade = "websocket", ["Sec-WebSocket-Accept"] = accept }

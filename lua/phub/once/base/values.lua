@@ -85,7 +85,7 @@ end
 ---@param packed string
 ---@return integer?
 function values.old_digest(packed)
-  local ok, old = pcall(with_old_floats, (core.once_unpack(packed))) -- jansson may be missing
+  local ok, old = pcall(with_old_floats, (core.once_unpack(packed)))
   local repacked = ok and core.once_pack(old, "message")
   return repacked and values.digest(repacked) or nil
 end
