@@ -205,7 +205,7 @@ static int say_heard(const ph__peer *p) {
   ph_w_uint(b, p->asked);
   ph_w_uint(b, p->heard);
   ph_w_uint(b, p->messages);
-  ph_w_bool(b, true); /* for 0.8.0: this node supports move.h */
+  ph_w_bool(b, true); /* unused; a message keeps its fields (doc/dev/protocol.md) */
   return ph__peer_send(p, b);
 }
 

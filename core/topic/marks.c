@@ -75,7 +75,6 @@ int ph__list_send(const ph__transfer *x, ph__transfer_kind kind) {
   ph__transfer_message m = {.kind = kind,
                             .relay = x->relay,
                             .target = x->target,
-                            .count = x->publisher_count,
                             .changes = x->changes,
                             .value = ph_buf_at(&list),
                             .len = ph_buf_size(&list)};
@@ -85,22 +84,12 @@ int ph__list_send(const ph__transfer *x, ph__transfer_kind kind) {
   return err;
 }
 
-static bool open_list(const ph__transfer_message *m, ph_reader *r, uint32_t *count) {
-  ph_reader_init(r, m->value, m->len);
-  return ph_r_array(r, count) == 0;
-}
-
-bool ph__has_list(const ph__transfer_message *m) {
-  ph_reader r;
-  uint32_t count;
-  return m->len && open_list(m, &r, &count);
-}
-
 bool ph__list_read(ph__transfer *x, const ph__transfer_message *m,
                    bool (*add)(ph__transfer *x, uint32_t node)) {
   ph_reader r;
   uint32_t count;
-  if (!open_list(m, &r, &count)) return false;
+  ph_reader_init(&r, m->value, m->len);
+  if (ph_r_array(&r, &count)) return false;
   for (ph_pid pid; count > 0; count--)
     if (ph__read_pid(x->ts, &r, &pid) || !add(x, ph_id_node(pid))) return false;
   return true;

@@ -30,9 +30,6 @@
  * Such a relay delays its reply in step 3 until its feeder has ended, so that no mark overtakes an
  * earlier one.
  *
- * A target of 0.8.0 sends no list, and asks all its peers at once. The relay then counts the marks.
- * A relay of 0.8.0 sends no list either, and the target then asks the nodes of its own list.
- *
  * When the relay is gone or a step times out, the target gets a `topic_missed` with the count 1, as
  * the true number is unknown. Presence events do not move. */
 #ifndef PH_TOPIC_MOVE_H
@@ -52,7 +49,7 @@ typedef enum {
 typedef struct ph__transfer_message {
   ph__transfer_kind kind;
   ph_pid relay, target;
-  /* REQUEST: the marks to expect. EVENT: missed messages, 0 with a value. END: the EVENTs sent. */
+  /* EVENT: missed messages, 0 with a value. END: the EVENTs sent. */
   uint64_t count;
   uint64_t changes;     /* REQUEST: the number of the change that completes the subscriptions */
   bool complete;        /* END: the relay has had all marks */
@@ -80,8 +77,7 @@ typedef enum {
   PH__IDLE,      /* before step 2 */
   PH__REQUESTED, /* before PUBLISHERS */
   PH__LISTED,
-  PH__COUNTING, /* relay: the target is of 0.8.0 */
-  PH__SKIPPING  /* target: the move has ended with a gap, and marks are still missing */
+  PH__SKIPPING /* target: the move has ended with a gap, and marks are still missing */
 } ph__transfer_phase;
 
 /* One end of a move: the relay, or the target while it waits for the relay. */
@@ -103,7 +99,7 @@ typedef struct ph__transfer {
   size_t publisher_count;
   uint64_t changes;  /* of the REQUEST */
   uint64_t deadline; /* target: when it stops waiting for late marks or connections, ns */
-  uint64_t count;    /* relay: the marks to expect while it counts; target: the EVENTs received */
+  uint64_t count;    /* target: the EVENTs received */
   bool ended;        /* target: END has arrived */
   bool lacks_list;   /* `publishers` may lack a node whose messages the relay has */
   bool uncertain;    /* messages may be missing that nobody has counted */
@@ -145,7 +141,6 @@ int ph__transfer_send(ph_topics *ts, uint32_t node, const ph__transfer_message *
 void ph__marks_queue(ph_topics *ts, const ph__transfer_message *request); /* this node's marks */
 /* Sends a message of that kind with the publishers of x to the other end. */
 int ph__list_send(const ph__transfer *x, ph__transfer_kind kind) PH_MUST_CHECK;
-bool ph__has_list(const ph__transfer_message *m);
 /* Calls `add` for each node of the list. False: the list is malformed, or `add` has failed. */
 bool ph__list_read(ph__transfer *x, const ph__transfer_message *m,
                    bool (*add)(ph__transfer *x, uint32_t node));
