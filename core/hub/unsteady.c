@@ -24,32 +24,14 @@ static bool is_substitute(const ph_member *m) {
   return m->phase == PH_INCLUDED && !m->leaving && !ph__drained(m);
 }
 
-static bool has_substitute_for(const ph_hub *h, const ph_entry *e) {
-  PH_EACH(const ph_member, m, &h->members.all, all)
-    if (is_substitute(m) && !ph__lacks(m, e)) return true;
-  return false;
-}
-
-/* True if children have a start function that this node may have, and all substitutes lack. */
-static bool has_only_code(const ph_hub *h, const ph_member *substitute) {
-  PH_EACH(const ph_able, a, &substitute->able, list) {
-    bool could_run_here = a->entry->specs > 0 && !ph__lacks(&h->self, a->entry);
-    if (could_run_here && !has_substitute_for(h, a->entry)) return true;
-  }
-  return false;
-}
-
 /* If most nodes are unsteady, the fault is not theirs, and the few others could not do the work. */
 static bool is_needed(const ph_hub *h) {
-  const ph_member *substitute = NULL;
   size_t substitutes = 0, unsteady = 1;
   PH_EACH(const ph_member, m, &h->members.all, all) {
-    if (is_substitute(m)) substitute = m;
     substitutes += is_substitute(m);
     unsteady += m->phase == PH_INCLUDED && ph__has_stepped_aside(m);
   }
-  if (substitutes < unsteady) return true;
-  return !ph__may_use_reserve(h) && has_only_code(h, substitute);
+  return substitutes < unsteady;
 }
 
 /* A part of the cluster, which this node sees while it returns, decides nothing. */

@@ -16,7 +16,6 @@
 
 #include "hub/internal.h"
 #include "hub/once.h"
-#include "hub/release.h"
 
 enum { LOOK_MS = 20, ASK_MS = 1000, LACKS_MS = 100 };
 enum { KEEP_MS = 5000 };    /* after a success, for a withdrawal that has crossed the answer */
@@ -157,7 +156,7 @@ static void undo(ph_hub *h, const pinning *x) {
   if (ph__own_pin(h, r, 0)) ph__oom(h);
   ph_member *home = c->had_home ? member_at(h, c->home) : NULL;
   bool has_stayed = home == &h->self && !c->since;
-  if (!home || has_stayed || ph__runs_before(home, PH_RELEASE_0_9)) return;
+  if (!home || has_stayed) return;
   ph__flush(h); /* it is to know by then that this node's pin has gone */
   give_order(h, home,
              &(order){.id = {x->id, x->len}, .on = true, .is_undo = true, .since = c->since});
@@ -329,8 +328,7 @@ static int obey(ph_hub *h, const ph_member *from, const order *o) {
   requester by = {.peer = peer_of(h, from), .started = from->started, .token = o->token};
   pinning *x = find(h, by, o->id);
   if (o->on) return asked(h, x, by, o->id);
-  bool is_withdrawal = o->is_undo || (x && x->phase != UNPINNED); /* 0.8.0 does not say so */
-  if (!is_withdrawal) return unpin(h, by, o->id);
+  if (!o->is_undo) return unpin(h, by, o->id);
   if (!x) return 0;
   undo(h, x);
   pinning_free(h, x);
@@ -341,9 +339,7 @@ int ph__on_pin(ph_hub *h, ph_member *m, ph_reader *r) {
   order o = {0};
   const char *id;
   if (ph_r_uint(r, &o.token) || ph_r_str(r, &id, &o.id.n, PH_MAX_ID) || o.id.n == 0 ||
-      ph_r_bool(r, &o.on))
-    return PH_EMALFORMED;
-  if (ph_reader_left(r) && (ph_r_bool(r, &o.is_undo) || ph_r_uint(r, &o.since)))
+      ph_r_bool(r, &o.on) || ph_r_bool(r, &o.is_undo) || ph_r_uint(r, &o.since))
     return PH_EMALFORMED;
   o.id.p = id;
   return obey(h, m, &o);
@@ -381,8 +377,6 @@ void ph__pins_drop(ph_hub *h) {
 
 /* ---- At the node that asks */
 
-/* A node of 0.8.0 takes a withdrawal for an order to remove its pin, so only the chosen one gets
- * it. */
 static void withdraw(ph_hub *h, const ph_pin *p) {
   order o = {.token = p->token, .id = {p->id, p->id_len}, .is_undo = true};
   if (p->node_len) {
@@ -392,7 +386,7 @@ static void withdraw(ph_hub *h, const ph_pin *p) {
   }
   give_order(h, &h->self, &o);
   PH_EACH(ph_member, m, &h->members.all, all)
-    if (ph__hears(m) && !ph__runs_before(m, PH_RELEASE_0_9)) give_order(h, m, &o);
+    if (ph__hears(m)) give_order(h, m, &o);
 }
 
 /* The end of the hub withdraws its requests by itself. */

@@ -1,8 +1,7 @@
 /* The reserve: drained and unsteady members, for the children that can run nowhere else.
  *
  * These members are not in the ring. They have a ring of their own, with which the distribution
- * strategy is asked a second time, so its restrictions hold there too. Nodes of 0.8.0 know no
- * reserve, so it is empty while one of them is in the view.
+ * strategy is asked a second time, so its restrictions hold there too.
  *
  * A node that an operator has drained may be about to be switched off. So the other members keep
  * withdrawing their passes of its children, which then try those members again. */

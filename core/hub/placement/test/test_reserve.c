@@ -142,32 +142,9 @@ static void children_run_on_drained_nodes_only_if_they_must(void **state) {
            seed % 2 ? "consistent_hashing" : "centralized_load_balancer");
 }
 
-static void a_node_of_the_previous_release_rules_the_reserve_out(void **state) {
-  (void)state;
-  history w = {.s = hs_world(1, 2), .drain.done = on_drained};
-  hs *s = w.s;
-  s->n[0].lacks = HS_KIND('o');
-  s->releases_behind = 1;
-  int old = hs_add_bare(s);
-  s->n[old].lacks = HS_KIND('o');
-  hs_hub(s, old);
-  hs_join(s, old, 0);
-  assert_true(hs_until(s, hs_formed, NULL, 30000));
-  assert_int_equal(ph_hub_drain(s->n[1].hub, ph_due(&s->n[1].env, DRAIN_MS), &w.drain), 0);
-  assert_true(hs_until(s, has_drain_ended, &w, DRAIN_MS));
-  hs_propose(s, 0, 0, 1, "ok", "permanent");
-  hs_ms(s, 5000);
-  assert_int_equal(s->runs[0], 0);
-  hs_crash(s, old);
-  hs_ms(s, 20000);
-  assert_int_equal(s->live[1][0], 1);
-  hs_free(s);
-}
-
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(children_run_on_drained_nodes_only_if_they_must),
-      cmocka_unit_test(a_node_of_the_previous_release_rules_the_reserve_out),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
