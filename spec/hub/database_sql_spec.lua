@@ -135,17 +135,19 @@ describe("the schema phub", function()
       assert.same({ "spec", "state" }, load_bare(server.url))
     end)
 
-    it("keeps the old read for a user who may not replace it, until the owner connects", function()
+    it("refuses a user who may not replace its functions, until the owner connects", function()
       server:sql [[create role guest login; grant usage on schema phub to guest;
         grant all on all tables in schema phub to guest; grant all on all sequences in schema phub to guest]]
       local guest = server.url:gsub("//phub@", "//guest@")
-      assert.same({ "spec", "state", "\xa1t" }, load_bare(guest))
+      assert.matches("start one node as their owner", tostring(select(2, core.database_connect(guest))))
       assert(core.database_connect(server.url)):close()
       assert.same({ "spec", "state" }, load_bare(guest))
     end)
 
-    it("admits a connection that can only read", function()
+    it("admits a connection that can only read, once its functions are replaced", function()
       local settings = " target_session_attrs=any options='-c default_transaction_read_only=on'"
+      assert.matches("read%-only", tostring(select(2, core.database_connect(server.database .. settings))))
+      assert(core.database_connect(server.url)):close()
       assert(core.database_connect(server.database .. settings)):close()
     end)
   end)

@@ -20,7 +20,7 @@ local PIECE_BYTES, PIECES = 16384, 32 -- of a state with its rows: in one string
 local ANSWER_BYTES = 1 << 20  -- a holder begins no further window after this much
 
 --- The records that come with a state; by default "timers". A bare state has only an actor's incarnation and the summary
---- of its rows, unless it comes from the SQL function of 0.7.0.
+--- of its rows.
 ---@alias phub.states.extent "bare"|"timers"
 
 ---@class phub.states.entry

@@ -46,11 +46,8 @@ static int fail(import *x, int err, const char *why) {
   return err;
 }
 
-/* A user who does not own the schema may find the functions of the previous release. */
 static const char CLOSE_CRASHED_SESSIONS[] =
-    "begin; set local statement_timeout = 0;"
-    "do 'begin perform phub.await_silent_sessions(); exception when undefined_function then end';"
-    "commit";
+    "begin; set local statement_timeout = 0; select phub.await_silent_sessions(); commit";
 
 static int begin(import *x) {
   bool is_new = false;

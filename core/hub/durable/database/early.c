@@ -11,8 +11,7 @@
  */
 #include "hub/internal.h"
 
-enum { WAIT_MS = 1000 };           /* for a handle */
-enum { OLD_FUNCTIONS_MS = 60000 }; /* until PH_DB_TAKE is tried again */
+enum { WAIT_MS = 1000 }; /* for a handle */
 
 typedef enum step {
   TAKES,    /* PH_DB_TAKE is under way */
@@ -191,7 +190,6 @@ static void done(ph_hub *h, ph_query *q, int result) {
   } else if (result == PH_DB_DONE) {
     is_loaded ? taken(h, e) : load(h, e);
   } else {
-    if (result == PH_DB_NO) h->session->early.not_before = ph_due(h->env, OLD_FUNCTIONS_MS);
     e->may_hold = false;
     give_up(h, e);
   }
@@ -234,7 +232,7 @@ static bool may_claim(ph_hub *h, ph_key id) {
   bool is_in_use = r && (r->live || r->child || r->facts || r->reqs);
   bool has_database = s->id && !s->closes && !ph__session_error(h);
   if (is_in_use && !PH_BROKEN(SECOND_CLAIM)) return false;
-  return has_database && ph_now(h->env) >= s->early.not_before && !ph_hub_row_problem(h, id);
+  return has_database && !ph_hub_row_problem(h, id);
 }
 
 static early *early_new(ph_hub *h, ph_key id, const ph_origin *offer) {

@@ -147,10 +147,6 @@ static void create_sleeper(void) {
   w.inherited = 0;
 }
 
-static uint64_t commits(void) {
-  return ph_memdb_counts_of(w.s->database).commits;
-}
-
 /* ---- Tests */
 
 static void a_new_child_and_a_sleeper_inherit_the_claim_of_their_lookup(void **state) {
@@ -411,20 +407,6 @@ static void a_sleeper_answers_once_its_row_has_recovered(void **state) {
   }
 }
 
-static void old_functions_cost_one_commit_a_minute(void **state) {
-  (void)state;
-  faults()->has_old_functions = true;
-  create_sleeper();
-  faults()->has_old_functions = false;
-  uint64_t before = commits();
-  assert_int_equal(call("ok"), 2);
-  assert_in_range(commits() - before, 2, 2);
-  assert_int_equal(w.inherited, 0);
-  hs_ms(w.s, 60000);
-  assert_int_equal(call("ok"), 3);
-  assert_int_equal(w.inherited, 1);
-}
-
 static void a_damaged_offer_is_ignored(void **state) {
   (void)state;
   ph_hub *h = w.s->n[ARBITER].hub;
@@ -465,7 +447,6 @@ int main(void) {
       TEST(no_write_is_lost_whenever_the_session_closes),
       TEST(a_claim_without_a_load_reads_its_row_afterwards),
       TEST(a_sleeper_answers_once_its_row_has_recovered),
-      TEST(old_functions_cost_one_commit_a_minute),
       TEST(a_damaged_offer_is_ignored),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

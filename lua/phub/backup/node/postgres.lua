@@ -28,9 +28,7 @@ local CURSOR = "declare %s no scroll cursor for select '%s'::bytea || int8send(n
   "int4send(length(id)) || id || int4send(length(a)) || a || int4send(length(b)) || b " ..
   "from (%s) entry(n, id, a, b) where length(a) + length(b) %s %d"
 local NO_TIMEOUT = "set local statement_timeout = 0"
--- A user who does not own the schema may find the functions of the previous release.
-local CLOSE_CRASHED_SESSIONS =
-  "do 'begin perform phub.await_silent_sessions(); exception when undefined_function then end'"
+local CLOSE_CRASHED_SESSIONS = "do 'begin perform phub.await_silent_sessions(); end'"
 
 ---@class phub.backup.transaction
 ---@field connection phub.find.connection
