@@ -197,19 +197,18 @@ describe("after a mistake", function()
       phub("restore", "spec/samples/stored-0.6.0/archive", "--dry-run"))
   end)
 
-  it("--keep 6m expires nothing of an archive with old points, and ends no chain", function()
-    local function add(keep) return pipe("", 0, "backup", "--archive", archive, "--keep", keep) end
+  it("--keep refuses an m that may mean months, and deletes nothing", function()
+    local function add(code, keep) return said(code, "backup", "--archive", archive, "--keep", keep) end
     create "ann"
-    assert.matches("6min.*180d.*new archive", select(2, add "6m"))
+    assert.matches("6min for minutes, or 180d for months", add(2, "6m"))
+    assert.same({}, uv.fs_stat(archive) and folders.names(archive) or {})
+    assert.matches("new archive", add(0, "1h30m"))
     local old = archive .. "/1/0000000000-20200101T000000.000Z-00.base"
     folders.write(old, "")
-    local result, warnings = add "0.0001m"
-    assert.matches("%.diff\n", result)
-    assert.matches("is ignored", warnings)
+    for _, keep in ipairs { "0.0001m", "6 m", "1y6m" } do assert.matches("is ambiguous", add(2, keep)) end
     assert.truthy(uv.fs_stat(old))
-    assert.matches("deleted 1 expired point, ", select(2, add "0.0001min"))
+    assert.matches("deleted 1 expired point, ", add(0, "0.0001min"))
     assert.is_nil((uv.fs_stat(old)))
-    assert.matches("deleted 2 expired points, ", select(2, add "0.0001m"))
   end)
 
   it("root adds no point that the archiver's user could not read", function()

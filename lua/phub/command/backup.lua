@@ -82,6 +82,10 @@ local function check(given)
       return ("--%s: a duration such as 30s, 10min, 12h or 30d expected"):format(name)
     end
   end
+  if given.keep and times.readings(given.keep) then
+    return ("--keep %s is ambiguous: write %s for minutes, or %s for months")
+      :format(given.keep, times.readings(given.keep))
+  end
   return nil
 end
 

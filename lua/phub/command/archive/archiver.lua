@@ -20,7 +20,6 @@ local times = require "phub.backup.archive.times"
 local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000, 10000
 local SKEW_MS, ROUNDING_MS = 5000, 2
 local SLOW_DISK_FACTOR = 4
-local DAY_MS = 86400000
 
 ---@class phub.archive.archiver
 ---@field given table
@@ -28,7 +27,7 @@ local DAY_MS = 86400000
 ---@field members string[]  to ask if that node is gone
 ---@field folder phub.archive.folder
 ---@field timeout_ms number
----@field keep_ms? integer  nil while nothing may expire
+---@field keep_ms? integer  nil: nothing expires
 ---@field starts_timeline? boolean
 ---@field skew integer  by at least this much, the node's clock is ahead of this host's
 ---@field skew_margin integer  and by at most this much more
@@ -53,9 +52,6 @@ function Archiver:connect()
   self.skew = 0
   local stored = 0
   for _, status in pairs(hubs) do
-    if not status.time then
-      return core.error("old_members", link.node .. " runs a phub older than 0.6.0; upgrade it")
-    end
     if status.has_database or status.has_directory then stored = stored + 1 end
     self.skew = status.time - core.wall() - 1
   end
@@ -83,21 +79,6 @@ function Archiver:check_clocks()
     out.complain(("the clocks of this host and of %s differ by %d s. Points get the later time, and expire by the " ..
       "earlier one"):format(self.link.node, math.abs(self.skew) // 1000))
   end
-end
-
---- An archive that reaches back over a day was not kept for minutes so far, so such a --keep may mean months.
----@param archive phub.archive
-function Archiver:choose_keep(archive)
-  local text = self.given.keep
-  if not text or not times.readings(text) then return end
-  for _, point in ipairs(archive.points) do
-    if point.time < core.wall() - DAY_MS then
-      self.keep_ms = nil
-      return out.complain(("--keep %s is ignored, and nothing expires, because the archive has a point older " ..
-        "than a day: write %s or %s"):format(text, times.readings(text)))
-    end
-  end
-  self.keep_ms = times.duration(text)
 end
 
 ---@param archive phub.archive
@@ -170,7 +151,6 @@ function Archiver:take_point()
   local last = archive.points[#archive.points]
   local has_lost_newest = self.newest and self.newest.number > (last and last.number or 0)
   if has_lost_newest then table.insert(archive.points, self.newest) end -- so that the next point names it
-  self:choose_keep(archive)
   local summary, failure = self:add_to(archive)
   self.folder:clear()
   if failure and failure.code == "io" then self:make_room(archive) end
@@ -258,10 +238,6 @@ return function(given, link, timeout_ms)
   if not folder then
     out.complain(assert(problem))
     return command.NO
-  end
-  if given.keep and times.readings(given.keep) then
-    out.complain(("warning: the m of --keep %s means minutes. Write %s for that, or %s for months"):format(given.keep,
-      times.readings(given.keep)))
   end
   local self = setmetatable({
     given = given, link = link, members = {}, folder = folder, timeout_ms = given.every and 0 or timeout_ms,
