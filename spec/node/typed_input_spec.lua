@@ -37,7 +37,7 @@ describe("input as people type it:", function()
       assert(require "luv".chdir(%q))
       phub.run(function()
         local hub, err = phub.start_link { hub_id = "h", storage = "~/data" }
-        print(hub and "runs" or err.key)
+        print(hub and "runs" or err.message)
       end)]]
 
     local function exists(path) return require "luv".fs_stat(path) ~= nil end
@@ -45,20 +45,20 @@ describe("input as people type it:", function()
     it("lies in the home directory, and is refused without one", function()
       local home, here = folders.new(), folders.new()
       assert.same({ "runs\n", "" }, { run(START:format(here), { HOME = home }) })
-      assert.equal("storage.path\n", (run(START:format(here), { HOME = "" })))
+      assert.matches("HOME is not set", (run(START:format(here), { HOME = "" })))
       assert.is_true(exists(home .. "/data"))
       assert.is_false(exists(here .. "/~"))
     end)
 
-    it("stays in a folder of that name, with a warning", function()
+    it("is refused while it lies in a folder of that name", function()
       local home, here = folders.new(), folders.new()
-      run(START:gsub("~", "./~"):format(here), { HOME = home })
-      assert.matches("stays in a folder named ~", select(2, run(START:format(here), { HOME = home })))
+      assert(os.execute(("mkdir -p '%s/~/data'"):format(here)))
+      assert.matches("has a folder named ~", (run(START:format(here), { HOME = home })))
       assert.is_false(exists(home .. "/data"))
     end)
   end)
 
-  it("a connection string becomes no directory, but an existing storage stays in use", function()
+  it("a connection string is no directory, even if one has that name", function()
     local here = folders.new()
     local out, log = run(([[
       assert(require "luv".chdir(%q))
@@ -76,11 +76,32 @@ describe("input as people type it:", function()
           assert(phub.start_link { hub_id = "h", storage = path }):stop()
         end
         assert(os.rename("old", "Pwd=hunter"))
-        print(phub.start_link { hub_id = "h", storage = "Pwd=hunter" } ~= nil)
+        print(select(2, phub.start_link { hub_id = "h", storage = "Pwd=hunter" }))
       end)]]):format(here))
-    assert.same({ "true\n", { "Pwd=hunter", "data" } }, { out, folders.names(here) })
-    assert.matches("looks like a connection string", log)
-    assert.not_matches("hunter", log)
+    assert.same({ "Pwd=hunter", "data" }, folders.names(here))
+    assert.matches("must be renamed", out)
+    assert.not_matches("hunter", out .. log)
+  end)
+
+  it("a garbled storage path is refused, even if that directory exists", function()
+    local here = folders.new()
+    local out = run(([[
+      assert(require "luv".chdir(%q) and require "luv".fs_mkdir("data\r", 448))
+      phub.run(function()
+        for _, text in ipairs { "data\n", "da\tta", "data\127", "data\u{85}", "data ", " data", "data /", "data /hub",
+          "data\u{A0}", "\u{FEFF}data", "~", "./~", "a/~/data", "~ann/data", "$DATA/hub", "~/data\r", "data\r" } do
+          for key, storage in pairs { storage = text, ["storage.path"] = { path = text } } do
+            local _, err = phub.start_link { hub_id = "h", storage = storage }
+            assert(err and err.code == "invalid_config" and err.key == key, text)
+            if text == "data\r" then print(err.message) end
+          end
+        end
+        for _, path in ipairs { "my data", "voil\u{E0}", "data~", "./$a" } do
+          assert(phub.start_link { hub_id = "h", storage = path }):stop()
+        end
+      end)]]):format(here), { HOME = here })
+    assert.matches([["data\x0D" has a control character]], out, 1, true)
+    assert.same({ "$a", "data\r", "data~", "my data", "voil\u{E0}" }, folders.names(here))
   end)
 
   describe("the command's settings", function()
@@ -93,19 +114,14 @@ describe("input as people type it:", function()
       return require "spec.support.values".parse(out)
     end
 
-    it("have the cookie without what editors add, and also as earlier releases read it", function()
+    it("have the cookie without what editors add", function()
       local path = folders.new() .. "/cookie"
-      for saved, forms in pairs {
-        ["s3cret\r\n"] = "s3cret",
-        ["s3cret\n\n"] = { "s3cret", "s3cret\n" },
-        [" s3cret \n"] = { "s3cret", " s3cret " },
-        ["\u{FEFF}s3cret\r\n"] = { "s3cret", "\u{FEFF}s3cret" },
-        ["\xFF\xFEo\0k\0\r\0\n\0"] = { "ok", "\xFF\xFEo\0k\0\r\0\n\0" },
-      } do
+      for _, saved in ipairs { "ok\r\n", "ok\n\n", " ok \n", "\u{FEFF}ok\r\n", "\xFF\xFEo\0k\0\r\0\n\0" } do
         folders.write(path, saved)
-        assert.same({ cookie = forms }, settings { PHUB_COOKIE_FILE = path })
+        assert.same({ cookie = "ok" }, settings { PHUB_COOKIE_FILE = path })
       end
-      assert.same({ cookie = { "s3cret", "s3cret\n" } }, settings { PHUB_COOKIE = "s3cret\n" })
+      assert.same({ cookie = "ok" }, settings { PHUB_COOKIE = "ok\n" })
+      assert.same({ problem = "PHUB_COOKIE is empty" }, settings { PHUB_COOKIE = " \r" })
     end)
 
     it("take empty variables for unset, unless that would turn protection off", function()
@@ -160,6 +176,15 @@ describe("input as people type it:", function()
       p:wait()
       return p.out .. p.errors
     end
+
+    it("neither serves from a garbled storage path, nor restores into one", function()
+      local folder = folders.new()
+      local app, place = folder .. "/app.lua", folder .. "/data "
+      folders.write(app, 'require "phub.actor"("a", { state = {} })')
+      assert.matches("ends with a blank", phub("serve", app, "--http", "127.0.0.1:0", "--storage", place))
+      assert.matches("ends with a blank", phub("restore", "spec/samples/stored-0.6.0/archive", "--storage", place))
+      assert.same({ "app.lua" }, folders.names(folder))
+    end)
 
     it("runs a program whose file name is no node name", function()
       local folder = folders.new()

@@ -5,6 +5,7 @@ local builtin = require "phub.strategy.builtin"
 local readiness = require "phub.hub.readiness"
 local schema = require "phub.internal.schema"
 local secrets = require "phub.internal.secrets"
+local storage_path = require "phub.hub.storage_path"
 
 local storage = {}
 
@@ -52,68 +53,6 @@ local function configure_database(checked, given)
   checked.database = target
 end
 
-local function exists(path)
-  local allowed, file = pcall(io.open, path) -- a simulated node refuses the kernel's files
-  return allowed and file ~= nil and file:close()
-end
-
--- Of libpq, ODBC, .NET and PDO. "data source", "user id" and "initial catalog" count by one of their words.
-local KEYWORDS = {}
-for word in ([[host hostaddr port server source dsn driver service dbname database catalog user username uid
-  pwd passfile sslmode]]):gmatch "%a+" do
-  KEYWORDS[word] = true
-end
-
-local CONNECTION_FORMS = {
-  "%w://",                        -- any URL, also in quotes or after the name of a variable
-  "^%W*postgresq?l?:", "^%W*pgsql:", "^%W*jdbc:", "^%W*sqlite3?:", "^%W*file:",
-  "^[^/:@]+:.*@",                 -- user:password@host
-  "//[^/:@]+:.*@",                -- the same in a URL whose scheme is missing or mistyped
-  "^[%w_ ]+=[^;]*;[%w_ ]+=",      -- key=value;key=value
-}
-
----@param path string
----@return boolean
-local function looks_like_connection_string(path)
-  local lower = path:lower()
-  for word in lower:gmatch "%f[^%s\0;:,?&'\"]([%a_]+)%s*=" do
-    if KEYWORDS[word] or word:find "password$" then return true end
-  end
-  for _, form in ipairs(CONNECTION_FORMS) do
-    if lower:find(form) then return true end
-  end
-  return false
-end
-
--- Earlier releases made a directory of some connection strings. Neither message shows the path, which may hold a password.
-local function check_directory(hub_id, key, path)
-  if not looks_like_connection_string(path) then return end
-  if not exists(path) then
-    return select(2, core.refuse("invalid_config", key,
-      "a folder or a postgresql:// URL expected; other connection strings belong in storage.postgresql"))
-  end
-  core.log("warn", ("hub %s: its storage is a directory whose name looks like a connection string, and not a " ..
-    "database; stop the node, and rename the directory or use phub import"):format(hub_id))
-end
-
--- No shell has seen the path, so "~" is expanded here. Earlier releases took it for the name of a folder.
-local function expand(path)
-  local rest = path == "~" and "" or path:match "^~(/.*)$"
-  if not rest then
-    if path:find "^[~$]" then
-      core.log("warn", ("storage: %s is a folder in the working directory; only ~/ is expanded"):format(path))
-    end
-    return path
-  end
-  if exists(path) then
-    core.log("warn", ("storage: %s stays in a folder named ~ in the working directory; stop the node and move the " ..
-      "folder to the home directory, or write ./%s"):format(path, path))
-    return path
-  end
-  local home = os.getenv "HOME"
-  return home and home ~= "" and home .. rest or nil
-end
-
 --- Completes a hub's configuration for the core.
 ---@param checked table
 ---@param given? string|phub.storage
@@ -131,13 +70,11 @@ function storage.configure(checked, given)
   local key, message = schema.check(given, rules)
   if key == nil and given.path == nil then key, message = "path", "missing" end
   if key ~= nil then return core.refuse("invalid_config", "storage." .. tostring(key), message) end
-  local err = check_directory(checked.hub_id, path_key, given.path)
-  if err then return nil, err end
+  local path, problem = storage_path.resolve(given.path)
+  if not path then return core.refuse("invalid_config", path_key, problem) end
   if not checked.runs_children then
     return core.refuse("invalid_config", "storage", "a hub that runs no children stores nothing")
   end
-  local path = expand(given.path)
-  if not path then return core.refuse("invalid_config", "storage.path", "it begins with ~, and HOME is not set") end
   readiness.note_directory(checked.hub_id, path)
   checked.storage_path, checked.storage_always = path, given.sync ~= "interval"
 end

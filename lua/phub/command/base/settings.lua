@@ -4,8 +4,6 @@ local secret_variables = require "phub.internal.secret_variables"
 
 local settings = {}
 
-local MAX_COOKIE = 1024
-
 local function trim(text) return text:match "^[ \t\r\n]*(.*[^ \t\r\n])" or "" end
 
 --- The value of an environment variable without surrounding white space; nil if it is unset or empty.
@@ -16,21 +14,15 @@ function settings.variable(name)
   return text ~= "" and text or nil
 end
 
--- The cookie without what an editor has added. Earlier releases use it as given, so that form is accepted too.
-local function cookie_forms(given)
-  local clean = trim(encoding.decode(given))
-  if clean == given or clean == "" then return { given } end
-  return { clean, #given <= MAX_COOKIE and given or nil }
-end
-
 local function read_cookie()
   local values, problem = secret_variables.read "PHUB_COOKIE"
   if not values then return nil, problem end
   local cookies = {}
   for _, value in ipairs(values) do
     local text = value.path and value.text:gsub("\r?\n$", "") or value.text
-    if text == "" then return nil, value.source .. " is empty" end
-    for _, form in ipairs(cookie_forms(text)) do table.insert(cookies, form) end
+    local cookie = trim(encoding.decode(text)) -- without what an editor has added
+    if cookie == "" then return nil, value.source .. " is empty" end
+    table.insert(cookies, cookie)
   end
   return cookies[2] and cookies or cookies[1]
 end
