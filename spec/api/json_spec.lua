@@ -96,7 +96,7 @@ describe("the JSON of the commands", function()
       io.write(require "phub.inspect.json".encode { 2.5, -1.5e-7, 1 / 3, 1e100, { [0.5] = "\u{20AC}" } })
     ]], { env = { LOCPATH = folder } })
     assert.same({ code = 0 }, p:wait(), p.errors)
-    assert.equal('[2.5,-1.5e-07,0.33333333333333331,1e+100,{"0.5":"\u{20AC}"}]', p.out)
+    assert.equal('[2.5,-1.5e-7,0.3333333333333333,1e100,{"0.5":"\u{20AC}"}]', p.out)
   end)
 
   it("reads each character that a string may hold, and says where one may not", function()

@@ -1,5 +1,7 @@
 -- Values as JSON (RFC 8259), for the command `phub` and the status page. Unlike phub.json, this writer accepts every
--- value, escapes what could steer a terminal, and keeps the number formats that earlier releases printed.
+-- value, and escapes what could steer a terminal.
+local core = require "phub.core"
+
 local json = {}
 
 -- Quotes, backslashes, control characters (also U+007F to U+009F), line separators and bidirectional controls. The
@@ -33,16 +35,9 @@ function json.string(text)
   return '"' .. text .. '"'
 end
 
--- The decimal separator of string.format is the locale's.
-local function float(value)
-  local text = ("%.14g"):format(value)
-  if tonumber(text) ~= value then text = ("%.17g"):format(value) end
-  return (text:gsub("([0-9])[^0-9e]+([0-9])", "%1.%2", 1))
-end
-
 local function number(value)
   if value ~= value or value == math.huge or value == -math.huge then return "null" end
-  return math.type(value) == "integer" and tostring(value) or float(value)
+  return core.json_encode(value)
 end
 
 local add
@@ -69,7 +64,8 @@ local function is_plain_key(key) return type(key) == "string" and utf8.len(key) 
 
 -- The name of any other key. It differs from the names of all keys of the table, or a reader would drop one of them.
 local function unique_name(value, key, taken)
-  local text = math.type(key) == "float" and float(key) or as_utf8(tostring(key))
+  local is_finite = type(key) == "number" and math.abs(key) ~= math.huge
+  local text = is_finite and number(key) or as_utf8(tostring(key))
   local name, n = text, 1
   while rawget(value, name) ~= nil or taken[name] do
     n = n + 1
