@@ -303,13 +303,14 @@ tests["takes the gateway's intervals, joins parts, and does not take its own pau
   same(true, world.sockets[1].is_closed)
 end
 
-tests["reports its state and a watch that keeps failing, also if a gateway of 0.4.0 finds its token late"] = function()
+tests["reports its state and a watch that keeps failing"] = function()
   local states = {}
   local world, _, client = scripted { timeout = 3000, on_state = function(state) table.insert(states, state) end }
   local seen = world.watch "b"
   for _ = 1, 4 do
     world.open()
-    world.say '{"status":401,"error":{"code":"unauthorized","message":"the first message must be ..., within 5 s"}}'
+    world.socket.on.close()
+    client:update()
   end
   world.accept()
   world.say '{"actor":"a/b","view":1}'

@@ -318,11 +318,10 @@ test("keeps the order of calls whose tokens arrive in another order", async (t) 
   assert.deepEqual(await Promise.all(results), [1, 2]);
 });
 
-test("connects again if a gateway of 0.4.0 finds its token late, and warns when it stays offline", async (t) => {
+test("connects again if the socket closes before it is ready, and warns when it stays offline", async (t) => {
   const { mock } = t.mock.method(console, "warn", () => {});
   const { client, open, accept } = scripted(t), result = client.a("b").m();
-  const error = { code: "unauthorized", message: 'the first message must be {"token": TOKEN}, within 5 s' };
-  for (let i = 0; i < 3; i++) (await open()).say({ status: 401, error });
+  for (let i = 0; i < 3; i++) (await open()).onclose();
   (await accept()).say({ id: 1, result: 5 });
   assert.deepEqual([await result, mock.callCount()], [5, 1]);
 });
