@@ -50,7 +50,7 @@ local gen_server = {
   ---@type fun(dest: phub.server, reason?: any): true?, phub.error?
   stop = core.server_stop,
   --- A copy of the server's state, once it has handled the messages before this request. No callback runs for it.
-  --- `nil, err`: as `call`, and `invalid_argument` (no gen_server), `not_supported` (its node runs 0.8.0).
+  --- `nil, err`: as `call`, and `invalid_argument` (no gen_server).
   ---@type fun(dest: phub.server, timeout?: number): any, phub.error?
   get_state = server_state.get,
   --- Sets the calling server's timer of that name, for callbacks: handle_info gets { "timer", name } in

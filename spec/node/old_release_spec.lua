@@ -3,18 +3,6 @@ local folders = require "spec.support.folders"
 local testing = require "phub.testing"
 
 describe("phub status", function()
-  it("names a node of 0.5.0 as too old, instead of listing the problems of that node's own cluster", function()
-    local cluster <close> = testing.cluster { nodes = 2 }
-    cluster[2]:run(function()
-      require "phub.inspect.problems".report = function()
-        return { problems = {}, errors = {}, has_hub = true, obstacle = "hub h has no quorum" }
-      end
-    end)
-    local problems = cluster[1]:run(function() return (require "phub.inspect.problems".all({}, 1000)) end)
-    assert.equal(1, #problems)
-    assert.matches("^n2@%S+ is refused: its release of phub is too old", problems[1].text)
-  end)
-
   it("names a node that a hub refuses for its release", function()
     local function setup() assert(require "phub".start_link { hub_id = "h" }) end
     local cluster <close> = testing.cluster { nodes = 2, setup = setup }
@@ -34,41 +22,25 @@ describe("phub status", function()
 end)
 
 describe("the command, at a node that is too old,", function()
-  local REFUSAL = " runs a phub older than 0.8.0; upgrade it, or use its own command"
+  local REFUSAL = " runs a phub older than 0.9.0; upgrade it, or use its own command"
   local function answering(answer) return { node = "old@host", ask = function() return answer end } end
 
   it("shows no status, unlike at later releases", function()
     local complain = stub(require "phub.command.base.print", "complain")
     finally(function() complain:revert() end)
-    assert.equal(1, require "phub.command.status".run({}, answering { node = "old@host", version = "0.7.0" }))
+    assert.equal(1, require "phub.command.status".run({}, answering { node = "old@host", version = "0.8.0" }))
     assert.matches("old@host" .. REFUSAL, complain.calls[1].refs[1], 1, true)
-    for _, version in ipairs { "0.8.0", "0.9.0", "0.10.1", "1.0.0" } do
+    for _, version in ipairs { "0.9.0", "0.10.1", "1.0.0" } do
       assert.truthy(require "phub.command.base.link".read_status(answering { version = version }, 0))
     end
   end)
 
-  it("restores nothing, also through a node of 0.8.0 that works with it", function()
+  it("restores nothing", function()
     for _, has_database in ipairs { false, true } do
       local plan = { hub = "actors", has_database = has_database, stages_bodies = true, window_bytes = 1000 }
       local _, err = require "phub.backup.client.session".open(answering(plan))
       assert.matches(REFUSAL, err.message, 1, true)
     end
-  end)
-
-  it("does not count the tasks of an absent actor as erased", function()
-    local work = require "phub.command.each.work"
-    local ask = stub(work, "ask", "gone")
-    local complain = stub(require "phub.command.base.print", "complain")
-    finally(function()
-      ask:revert()
-      complain:revert()
-    end)
-    local items = { { id = "user:ann", life = work.NO_LIFE } }
-    local job = { erases = true, time = os.time(), counts = { open = 1 } }
-    local session = { given = { json = true }, ms = 0, concurrency = 1 }
-    local failures
-    require "phub".run(function() failures = work.perform(session, job, function() return table.remove(items) end) end)
-    assert.matches(REFUSAL, failures[1].error, 1, true)
   end)
 end)
 
@@ -94,7 +66,7 @@ describe("a restore", function()
       local made, err = require "phub.backup.node.plan"(nil, is_backup)
       return made and #made.nodes or err.message
     end
-    assert.matches("^n2@%S+ runs a phub older than 0.8.0", cluster[1]:run(plan, false))
+    assert.matches("^n2@%S+ runs a phub older than 0.9.0", cluster[1]:run(plan, false))
     assert.equal(2, cluster[1]:run(plan, true))
   end)
 end)
@@ -108,23 +80,11 @@ end)
 
 describe("the command, at a node of 0.5.0,", function()
   local link = { node = "old@host" }
-  local answers = { plan = { hub = "actors", nodes = { link.node } }, hubs = { actors = { has_directory = true } } }
+  local answers = { plan = { hub = "actors", nodes = { link.node } } }
   function link.ask(_, question) return assert(answers[question[2]], "the command has gone on") end
 
   it("restores nothing, since that node would overlook sealed keys", function()
     local _, err = require "phub.backup.client.session".open(link)
-    assert.matches("older than 0.8.0", err.message)
-  end)
-
-  it("takes no point for an archive, and says why", function()
-    local open = stub(require "phub.command.base.link", "open", link)
-    local complain = stub(require "phub.command.base.print", "complain")
-    finally(function()
-      open:revert()
-      complain:revert()
-      folders.remove()
-    end)
-    assert.equal(1, require "phub.command.archive.archiver"({ archive = folders.new() }, link, 0))
-    assert.matches("old@host runs a phub older than 0.6.0", tostring(complain.calls[1].refs[1]))
+    assert.matches("older than 0.9.0", err.message)
   end)
 end)

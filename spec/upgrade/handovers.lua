@@ -76,6 +76,7 @@ end
 for _, migration in ipairs { "hot_swap", "cold_swap" } do
   run(migration, { from = "old", to = "new", refusals = 3 })
   run(migration, { from = "new", to = "old", refusals = 3 })
+  run(migration, { from = "old", to = "new", init_fails = true })
   run(migration, { from = "new", to = "old", init_fails = true })
   run(migration, { from = "old", to = "new", replicas = 2 })
   run(migration, { from = "new", to = "old", replicas = 2 })

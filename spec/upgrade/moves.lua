@@ -64,7 +64,7 @@ local SETUP = [=[
   local strategy = phub.strategy.migration[migration] { handover = true }
   assert(phub.start_link { hub_id = "h", migration_strategy = strategy }) ]=]
 
--- What holds in both directions: the state, the timers and the subscription move, and no publication is lost.
+-- The state, the timers and the subscription move, and no publication is lost.
 local ROUND_TRIP = [[
   local id, is_durable, first, second = ...
   local room, process = package.loaded.room, phub.process
@@ -91,58 +91,57 @@ local ROUND_TRIP = [[
   assert(state.fired.welcome == 1, "the timer of init has fired again")
   assert(room.call(id, "cancel"), "a timer is lost") ]]
 
--- The rest holds for a child that leaves a node of this release.
 local DEFERRED_REPLIES = [[
-  local new, old = ...
+  local id, from, to = ...
   local room, acknowledged, callers, is_over = package.loaded.room, 0, 10, false
-  room.create("deferring", new, { traps = true })
+  room.create(id, from, { traps = true })
   for _ = 1, callers do
     phub.process.spawn(function()
       while not is_over do
-        if room.call("deferring", "defer") then acknowledged = acknowledged + 1 end
+        if room.call(id, "defer") then acknowledged = acknowledged + 1 end
       end
       callers = callers - 1
     end)
   end
   while acknowledged < 20 do phub.process.sleep(5) end
-  room.move("deferring", old)
+  room.move(id, to)
   is_over = true
   while callers > 0 do phub.process.sleep(5) end
-  assert(room.call("deferring", "get").count == acknowledged, "acknowledged changes are lost") ]]
+  assert(room.call(id, "get").count == acknowledged, "acknowledged changes are lost") ]]
 
 local BUSY_DURABLE_CHILD = [[
-  local new, old = ...
+  local id, from, to = ...
   local room = package.loaded.room
-  room.create("busy", new, { durable = true })
+  room.create(id, from, { durable = true })
   room.is_working = false
   phub.process.spawn(function()
     while not room.is_working do phub.process.sleep(5) end
-    room.move("busy", old)
+    room.move(id, to)
   end)
-  assert(room.call("busy", "work"))
-  assert(room.call("busy", "get").count == 1, "the last callback is not saved") ]]
+  assert(room.call(id, "work"))
+  assert(room.call(id, "get").count == 1, "the last callback is not saved") ]]
 
 local STOP_BY_ID = [[
-  local new, old = ...
+  local id, from, to = ...
   local room = package.loaded.room
-  room.create("job", new, { restart = "transient", traps = true })
+  room.create(id, from, { restart = "transient", traps = true })
   room.is_working = false
-  phub.process.spawn(room.call, "job", "work")
+  phub.process.spawn(room.call, id, "work")
   while not room.is_working do phub.process.sleep(5) end
-  phub.process.spawn(phub.migrate_child, "h", "job", old)
-  assert(phub.gen_server.stop { hub = "h", child = "job" })
-  local _, err = room.call("job", "get")
+  phub.process.spawn(phub.migrate_child, "h", id, to)
+  assert(phub.gen_server.stop { hub = "h", child = id })
+  local _, err = room.call(id, "get")
   assert(err and err.code == "no_child", "the child runs on") ]]
 
 local SLOW_TERMINATE = [[
-  local new, old = ...
+  local id, from, to = ...
   local room = package.loaded.room
-  room.create("slow", new, { traps = true })
-  assert(room.call("slow", "set"))
+  room.create(id, from, { traps = true })
+  assert(room.call(id, "set"))
   room.terminate_ms = 1500
-  room.move("slow", old)
+  room.move(id, to)
   room.terminate_ms = 0
-  assert(room.call("slow", "cancel") <= 86400000 - 1499, "a timer has not counted the time of terminate") ]]
+  assert(room.call(id, "cancel") <= 86400000 - 1499, "a timer has not counted the time of terminate") ]]
 
 for _, migration in ipairs { "hot_swap", "cold_swap" } do
   local c = cluster.start(0, { hub = false })
@@ -154,10 +153,12 @@ for _, migration in ipairs { "hot_swap", "cold_swap" } do
   end
   old:eval_within(WAIT_MS, ROUND_TRIP, "plain", false, old.name, new.name)
   new:eval_within(WAIT_MS, ROUND_TRIP, "durable", true, new.name, old.name)
-  for _, script in ipairs { DEFERRED_REPLIES, BUSY_DURABLE_CHILD, STOP_BY_ID } do
-    new:eval_within(WAIT_MS, script, new.name, old.name)
+  local scripts = { DEFERRED_REPLIES, BUSY_DURABLE_CHILD, STOP_BY_ID }
+  if migration == "cold_swap" then table.insert(scripts, SLOW_TERMINATE) end
+  for number, script in ipairs(scripts) do
+    new:eval_within(WAIT_MS, script, "from_new" .. number, new.name, old.name)
+    old:eval_within(WAIT_MS, script, "from_old" .. number, old.name, new.name)
   end
-  if migration == "cold_swap" then new:eval_within(WAIT_MS, SLOW_TERMINATE, new.name, old.name) end
   for _, node in ipairs(c) do node:kill() end
   c:stop()
 end

@@ -12,15 +12,14 @@ local OLD = {
 }
 local WAIT_MS = 60000
 
--- With a database, a requester of the previous release needs a handler whose result is always the same.
 local START = [[
-  local hub_id, storage, varies = ...
+  local hub_id, storage = ...
   ALTERED, ENDS = 0, 0
   local function alter(data)
     local args = data.spec.start[3][1]
     ALTERED = ALTERED + 1
     args.marks = args.marks + 1
-    args.number = varies and ALTERED or nil
+    args.number = ALTERED
     return data
   end
   local hooks = {
@@ -44,7 +43,7 @@ local RESTART = [[
 local server, c = servers.postgres(), cluster.start(0, { hub = false })
 
 local function check(hub_id, storage, old, new)
-  for _, node in ipairs { old, new } do node:eval_within(WAIT_MS, START, hub_id, storage, not storage) end
+  for _, node in ipairs { old, new } do node:eval_within(WAIT_MS, START, hub_id, storage) end
   for _, node in ipairs { old, new } do
     eventually(function() return #node:eval("return phub.nodes(...)", hub_id) == 1 end, WAIT_MS)
   end
@@ -54,7 +53,7 @@ local function check(hub_id, storage, old, new)
     local args = requester:eval_within(WAIT_MS, RESTART, hub_id, round)
     assert(args.round == round and args.marks == 1, ("round %d has %d marks"):format(round, args.marks))
     assert(holder:eval "return ENDS" == 1, "the child has restarted more than once")
-    if holder == old then assert(new:eval "return ALTERED" == 0, "the requester has called its handler in vain") end
+    assert(requester:eval "return ALTERED" == 1, "the requester has not called its handler exactly once")
   end
 end
 

@@ -16,8 +16,8 @@ local HUB = [[{ hub_id = "h",
 
 local GATES = [[
   local release = require "phub.internal.release"
-  return release.has_members_before("h", release.V0_9), release.has_members_before("h", release.V0_9 - 1) ]]
-local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_9) ]]
+  return release.has_members_before("h", release.V0_10), release.has_members_before("h", release.V0_10 - 1) ]]
+local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_10) ]]
 local FIRST_PROBLEM = [[ return require "phub.inspect.problems".all({}, 30000)[1].text ]]
 local KEYED_CALL = [[
   local spec = require "spec.support.purse".spec(...)

@@ -1,4 +1,4 @@
--- Callers on a node of the previous release get the refusals of this one, and node.async says that such a node is too old.
+-- Callers on a node of the previous release get the refusals of this one, and node.async runs on such a node.
 -- `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/refusals.lua OTHER_TREE
@@ -62,7 +62,7 @@ for _, spec in ipairs {
       calls = calls + 1
     end
   end
-  if spec.durable then -- the old node cannot refuse, so it answers from the stored key
+  if spec.durable then -- the old node answers from the stored key
     new:eval_within(WAIT_MS, PLACE, spec, old.name)
     check("refused", "refused")
     check("busy", "busy")
@@ -71,7 +71,7 @@ end
 assert(new:eval "return package.loaded.teller.runs" == calls, "a refused call was sent again")
 assert(old:eval "return package.loaded.teller.runs" == 0, "a stored refusal was not found")
 
-local code = new:eval("return select(2, phub.node.async(..., 'teller', 'init'):await()).code", old.name)
-assert(code == "not_supported", code)
+local result = new:eval_within(WAIT_MS, "return phub.node.async(..., 'teller', 'init'):await()", old.name)
+assert(type(result) == "table", "node.async has failed")
 c:stop()
 print("ok", "callers of the previous release get refusals, also from stored keys")

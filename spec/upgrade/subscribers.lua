@@ -60,18 +60,18 @@ local function run(migration, from, to)
     await(node, table.concat(expected, " "), READ)
   end
 
-  if from == "new" then -- a watcher of the previous release gets each change of a newer node
-    second:eval(WATCH)
-    await(first, true, "return next(phub.topic.subscribers 'calls') ~= nil")
-    first:eval(CALL)
-    await(second, "1 1 2 2", "return table.concat(seen, ' ')")
-  else -- a newer node takes the relay of an older one that leaves
-    second:eval(SET_START, false)
-    first:eval_within(WAIT_MS, "assert(phub.node.stop())")
-    second:eval(PUBLISH, 4)
-    second:eval(SET_START, true)
-    await(second, "1 2 3 4", READ)
-  end
+  -- A watcher gets each change of the other release.
+  second:eval(WATCH)
+  await(first, true, "return next(phub.topic.subscribers 'calls') ~= nil")
+  first:eval(CALL)
+  await(second, "1 1 2 2", "return table.concat(seen, ' ')")
+
+  -- A node takes the relay of one that leaves.
+  second:eval(SET_START, false)
+  first:eval_within(WAIT_MS, "assert(phub.node.stop())")
+  second:eval(PUBLISH, 4)
+  second:eval(SET_START, true)
+  await(second, "1 2 3 4", READ)
   for _, node in ipairs(c) do node:kill() end
   c:stop()
 end

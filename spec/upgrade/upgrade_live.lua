@@ -9,9 +9,9 @@ local gateway = require "spec.support.gateway"
 
 local other = arg[1] or error "which other tree?"
 local app = folders.new() .. "/app.lua"
-folders.write(app, [[
+folders.write(app, ([[
   local actor = require "phub.actor"
-  local is_old = not require "phub.internal.release".V0_9
+  local is_old = require "phub"._VERSION ~= %q
   local Board = actor("board", {
     rows = { lines = {} }, reads = { "page" }, public = { post = "text: string", page = "", leave = "" },
     view = function() return "open" end,
@@ -23,7 +23,7 @@ folders.write(app, [[
     return { is_old = is_old }
   end
   function Board:leave() self.owner = nil end
-  function Board.page() return (actor.rows "lines":list()) end ]])
+  function Board.page() return (actor.rows "lines":list()) end ]]):format(require "phub"._VERSION))
 
 local function upgrade(node)
   node.process:signal "term"

@@ -122,7 +122,7 @@ local ok, err = xpcall(function()
   restore(backup, counts, function() return url end, NEW)
   backup, counts = upgrade(function() return server.url end, format_of_database, NEW)
   restore(backup, counts, folders.new, OLD)
-  restore(backup, counts, folders.new, NEW) -- which cannot stage the bodies on the old node
+  restore(backup, counts, folders.new, NEW)
 end, debug.traceback)
 for _, node in ipairs(c:live()) do node:kill() end
 for _, node in ipairs(ok and {} or c) do io.stderr:write(node.name, ":\n", node.process.errors:sub(1, 2000), "\n") end

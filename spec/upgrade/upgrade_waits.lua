@@ -1,5 +1,5 @@
--- Tasks that wait, and timers whose journals each release replays, through a rolling upgrade with a rollback. 0.8.0 has
--- no actor.wait, so a task is suspended while it runs there, and keeps its journal. `make mixed` runs this.
+-- Tasks that wait, and timers whose journals each release replays, through a rolling upgrade with a rollback.
+-- `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_waits.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -98,6 +98,9 @@ local ok, err = xpcall(function()
   call(number, "decide")
   await_outcome(number)
   restart(1, "kill", OLD)
+  local next_number = eventually(function() return remote_owners()[1] end, WAIT_MS) -- now the previous release waits
+  call(next_number, "decide")
+  await_outcome(next_number)
   for i = 1, NODES do restart(i, i == 1 and "kill" or "stop") end
   for each = 1, DOCS do call(each, "decide") end
   for each = 1, DOCS do await_outcome(each) end

@@ -1,4 +1,4 @@
--- Nodes of both releases create and wake the same actors in PostgreSQL at once, with the SQL functions of either release.
+-- Nodes of both releases create and wake the same actors in PostgreSQL at once.
 -- No write is lost or doubled, and every row is released. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_wakes.lua OTHER_TREE
@@ -31,15 +31,9 @@ local ADD = [[
   end
   return results ]]
 
-local GUEST = [[
-  create role guest login;
-  grant usage on schema phub to guest;
-  grant all on all tables in schema phub to guest;
-  grant all on all sequences in schema phub to guest ]]
+local server, c = servers.postgres(), cluster.start(0, { hub = false })
 
-local server, c = servers.postgres(), nil
-
-local function boot(env, url) c:add { env = env }:eval_within(WAIT_MS, START, url) end
+local function boot(env) c:add { env = env }:eval_within(WAIT_MS, START, server.url) end
 
 local function call_all(round)
   local pending, seen = {}, {}
@@ -53,17 +47,12 @@ local function call_all(round)
   end
 end
 
-local function play(replaces_functions)
-  server:sql "drop schema if exists phub cascade"
-  c = cluster.start(0, { hub = false })
-  for _ = 1, 2 do boot(OLD, server.url) end
-  if not replaces_functions then server:sql(GUEST) end
-  for _ = 1, 2 do boot(nil, replaces_functions and server.url or (server.url:gsub("//phub@", "//guest@"))) end
+local function play()
+  for _ = 1, 2 do boot(OLD) end
+  for _ = 1, 2 do boot() end
   for _, node in ipairs(c) do
     eventually(function() return node:eval "return #phub.nodes('actors', { include_local = true })" == #c end, WAIT_MS)
   end
-  local has_take = server:sql "select to_regproc('phub.take') is not null" == "t"
-  assert(has_take == replaces_functions, "the functions are those of the other release")
   local asleep = "select count(*) from phub.child where id like 'counter:%' and owner = 0 and state is not null"
   for round = 1, ROUNDS do
     call_all(round)
@@ -72,13 +61,10 @@ local function play(replaces_functions)
   c:leave()
 end
 
-local ok, err = xpcall(function()
-  play(true)
-  play(false)
-end, debug.traceback)
+local ok, err = xpcall(play, debug.traceback)
 for _, node in ipairs(c:live()) do node:kill() end
 for _, node in ipairs(ok and {} or c) do io.stderr:write(node.name, ":\n", node.process.errors:sub(1, 2000), "\n") end
 server:stop()
 os_process.finish()
 assert(ok, err)
-print("ok", "both releases wake and create actors together, with the functions of either")
+print("ok", "both releases wake and create actors together")

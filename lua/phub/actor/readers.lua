@@ -278,14 +278,7 @@ end
 ---@return phub.once.outcome?
 ---@return phub.error?
 function readers.look(def, id, message, timeout)
-  local body = once.pack(message, "message")
-  local outcome, err = read(def, id, body, timeout)
-  local unfenced = outcome and not outcome.is_fenced and outcome.reply
-  if not (unfenced and core.once_unpack(unfenced)[1] == true) then return outcome, err end
-  -- A node of 0.8.0 answers true if the reader has returned nothing, so this node has to run the reader.
-  outcome, err = read_fetched(def, id:sub(#def.name + 2), body, timeout)
-  if outcome or err then return outcome, err end
-  return nil, core.error("old_members", "the actor's rows are on a node of 0.8.0")
+  return read(def, id, once.pack(message, "message"), timeout)
 end
 
 once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin)

@@ -6,10 +6,7 @@ local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
 local LOOK_MS = 100
-local OBSTACLES = {
-  not_supported = "has no actors",
-  too_old = "runs phub 0.8.0, which is too old to tail a plain server",
-}
+local OBSTACLES = { not_supported = "has no actors" }
 
 local function is_before(a, b)
   if a.time ~= b.time then return a.time < b.time end
@@ -54,19 +51,6 @@ local function show_next(node, cursors, as_json)
   end
 end
 
--- A node of 0.8.0 refuses a plain server as it does an unknown name, and any tail if it has no actors.
----@param refusal phub.error
----@return phub.error
-local function explain(refusal, node, target)
-  if refusal.code == "not_supported" and not target then
-    return core.error(refusal.code, node.node .. " runs no actors")
-  end
-  local _, err = node:ask { "hub_map", "names_here" }
-  local is_old = refusal.code == "invalid_argument" and err and err.code == "not_supported"
-  if is_old then refusal.message = ("%s, and %s %s"):format(refusal.message, node.node, OBSTACLES.too_old) end
-  return refusal
-end
-
 local function run(given, node)
   local cursors, reported, err = {}, {}, nil
   core.spawn(function()
@@ -75,7 +59,7 @@ local function run(given, node)
       report_nodes(nodes, reported)
       reported = nodes
     end)
-    err = problem and explain(problem, node, given[1]) or core.error("noconnection", node.node .. " has ended the tail")
+    err = problem or core.error("noconnection", node.node .. " has ended the tail")
   end)
   while not err and out.flush() do
     core.sleep(LOOK_MS)

@@ -1,7 +1,5 @@
 -- The new spec of a restart, on the requesting node. It is altered and admitted once, and every holder gets that result.
--- A holder of 0.8.0 alters and admits whatever it gets, so it gets the caller's spec.
 local core = require "phub.core"
-local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 
 local POLL_MS = 50
@@ -16,8 +14,6 @@ local NewSpec = {}
 NewSpec.__index = NewSpec
 
 ---@class phub.new_spec.sent
----@field node string
----@field is_final boolean
 ---@field start? integer  the child's start at that time,
 ---@field version? integer  and the version of its spec
 
@@ -37,16 +33,13 @@ function NewSpec:prepare()
 end
 
 --- The question that makes a holder restart its instance with this spec.
----@param node string
 ---@return table?, phub.error?
-function NewSpec:question_for(node)
-  local is_final = not release.member_runs_before(self.hub, release.V0_9, node)
-  local err = is_final and self:prepare()
+function NewSpec:question()
+  local err = self:prepare()
   if err then return nil, err end
   local start, version = core.spec_version(self.hub, self.given.id)
-  self.sent = { node = node, is_final = is_final, start = start, version = version }
-  if is_final then return { "restart_here_as", self.hub, self.final } end
-  return { "restart_here", self.hub, self.given }
+  self.sent = { start = start, version = version }
+  return { "restart_here_as", self.hub, self.final }
 end
 
 --- Ignores what a restart cannot change, and what only some copies of a spec have.
@@ -61,15 +54,6 @@ local function hash(spec)
   return (core.spec_hash(copy))
 end
 
----@param node string
----@return boolean
-function NewSpec:is_member(node)
-  for _, member in ipairs(core.nodes(self.hub, { include_local = true }) or {}) do
-    if member == node then return true end
-  end
-  return false
-end
-
 --- A holder that fails before it has stored the spec loses it. The next holder finds the old spec in the row, and gives
 --- the child another start. Within one start, specs only replace each other, and the last one is right for all requests.
 ---@param stored table  the spec in the child's row, with which the registry agrees
@@ -79,8 +63,7 @@ function NewSpec:is_lost(stored)
   local start, version = core.spec_version(self.hub, self.given.id)
   local is_same_start = start ~= nil and start == sent.start
   if is_same_start and version > sent.version then return false end
-  if sent.is_final then return hash(stored) ~= hash(self.final) end
-  return not (is_same_start and self:is_member(sent.node))
+  return hash(stored) ~= hash(self.final)
 end
 
 --- Waits until the child's row in a database has this spec or a later one. False: a failure has undone the restart.

@@ -54,7 +54,7 @@ ask.handle("failure_here", function(_, hub_id, id)
   end
 end)
 
---- The error of a restart whose time is over, although an instance runs. A node of 0.8.0 gives no reason.
+--- The error of a restart whose time is over, although an instance runs.
 ---@param hub_id string
 ---@param id string
 ---@return phub.error
@@ -93,7 +93,7 @@ end
 local function ask_to_restart(node, hub_id, id, spec, deadline)
   local question = { "restart_here", hub_id, id } ---@type table?
   local refusal
-  if spec then question, refusal = spec:question_for(node) end
+  if spec then question, refusal = spec:question() end
   if not question then return nil, refusal end
   local answers, errors = ask.some({ node }, question, math.max(deadline - core.now(), 0))
   local err = errors[node]

@@ -28,7 +28,7 @@ local problems = {}
 ---@field problems phub.problem[]
 ---@field errors phub.inspect.recent_error[]
 ---@field has_hub boolean
----@field is_loading? boolean  its program will start a hub; since 0.6.0
+---@field is_loading? boolean  its program will start a hub
 ---@field zone? string
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
@@ -218,9 +218,8 @@ function problems.all(hubs, timeout)
   end
   local reports, errors = ask.some(core.node_list(), { "problems_here" }, timeout)
   local outdated = outdated_nodes()
-  for name, report in pairs(reports) do
-    local is_too_old = outdated[name] or report.is_loading == nil
-    if is_too_old then
+  for name in pairs(reports) do
+    if outdated[name] then
       reports[name] = nil
       errors[name] = core.error("not_supported", "the node is too old")
     end

@@ -171,25 +171,17 @@ local function find_refusal(filter, kinds, failed)
   return core.error("invalid_argument", text)
 end
 
--- Returns true for each node whose lines are shown, and an error code for the others. A node of 0.8.0 has taps only
--- for actors, and answers for another server as it does for an unknown name.
+-- Returns true for each node whose lines are shown, and an error code for the others.
 ---@return table<string, true|string>
 ---@return phub.error?  the target cannot be tapped
 local function renew_all(reader, filter)
   local answers, failed = ask.all({ "tail", "renew", reader, filter }, ASK_MS)
-  local kinds, unsure, states = {}, {}, {}
+  local kinds, states = {}, {}
   for node, answer in pairs(answers) do
     kinds[answer] = true
     states[node] = true
-    if not answer then table.insert(unsure, node) end
   end
-  if not kinds[true] then
-    for node, err in pairs(select(2, ask.some(unsure, { "hub_map", "names_here" }, ASK_MS))) do failed[node] = err end
-  end
-  for node, err in pairs(failed) do
-    local is_old = err.code == "not_supported" and not kinds[true] and filter.target
-    states[node] = is_old and "too_old" or err.code
-  end
+  for node, err in pairs(failed) do states[node] = err.code end
   return states, find_refusal(filter, kinds, failed)
 end
 

@@ -5,10 +5,6 @@ local release = {}
 
 ---@alias phub.release integer
 
---- The first release after commit 888a6e00.
----@type phub.release
-release.V0_9 = 9
-
 --- The first release after commit 7f094d4a.
 ---@type phub.release
 release.V0_10 = 10

@@ -1,9 +1,7 @@
 -- gen_server.get_state: a call with an envelope, which no callback sees (lua/src/process/observe.c).
 --
--- Other processes, and the servers of nodes before 0.9.0, would take the envelope for a message. So the target's node is
--- asked first.
+-- Other processes would take the envelope for a message. So the target's node is asked first.
 local core = require "phub.core"
-local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
 
 local server_state = {}
@@ -36,7 +34,7 @@ local function find(node, dest, ms)
   return pid, err
 end
 
--- Sleepers are gen_servers, and so may be called unseen unless an older node could wake them.
+-- Sleepers are gen_servers, and so may be called unseen.
 ---@param dest { hub: any, child: string|phub.hub_child_spec }
 ---@param ms_left fun(): number
 ---@return phub.error?
@@ -45,13 +43,9 @@ local function check_child(dest, ms_left)
   local spec, _, _, waiting = core.child_lookup(dest.hub, id, { with_metadata = true })
   if spec and waiting and waiting ~= "asleep" then core.child_await(dest.hub, id, ms_left()) end
   local pid = core.get_pid(dest.hub, id)
-  local _, err
-  if pid then _, err = find(pid.node, pid, ms_left()) end
-  if pid and not err then return nil end
+  if not pid then return nil end
+  local _, err = find(pid.node, pid, ms_left())
   if err and err.code ~= "noproc" and err.code ~= "noconnection" then return err end
-  if core.is_alive(dest.hub) and release.has_members_before(dest.hub, release.V0_9) then
-    return core.error("not_supported", "a node of the hub runs phub 0.8.0, which is too old for get_state")
-  end
 end
 
 ---@param dest phub.server

@@ -29,16 +29,13 @@ function ask.handle(name, handler) handlers[name] = handler end
 ---@param load fun(): table<string, phub.peer.handler>
 function ask.set_defaults(load) load_defaults = load end
 
-local OLD_REFUSAL = "this node's release does not know the question" -- of 0.8.0, whatever the cause
 local NEEDS_ACTORS = { actor_history = true, call_actor = true, repair_actor = true, matching_defaults = true,
   read_actor = true, read_batch = true }
 
--- A handler is also missing if the program has not loaded its module, so only an old node's release is blamed.
----@param is_old boolean  the node runs 0.8.0
+-- A handler is missing if the program has not loaded its module.
 ---@return phub.error
-local function unknown_question(node, name, is_old)
+local function unknown_question(node, name)
   if NEEDS_ACTORS[name] then return core.error("not_supported", node .. " runs no actors") end
-  if is_old then return core.error("not_supported", node .. " runs phub 0.8.0, which is too old for this") end
   return core.error("not_supported", ("%s has nothing that answers %s"):format(node, core.text(name)))
 end
 
@@ -50,7 +47,7 @@ end
 function ask.answer(question, say)
   local name = type(question) == "table" and question[1]
   local handler = handlers[name] or load_defaults()[name]
-  if not handler then return nil, unknown_question(core.node_self(), name, false) end
+  if not handler then return nil, unknown_question(core.node_self(), name) end
   return handler(say, table.unpack(question, 2))
 end
 
@@ -144,9 +141,7 @@ function ask.node(name, question, timeout, each)
   waiting[number] = entry
   local ok, err = core.ask(name, number, question)
   if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
-  local value, problem = wait_for(entry, timeout, each)
-  local is_unknown = type(problem) == "table" and problem.message == OLD_REFUSAL
-  return value, is_unknown and unknown_question(name, question[1], true) or problem
+  return wait_for(entry, timeout, each)
 end
 
 function server_state.ask_node(name, dest, timeout) return ask.node(name, { "find_server", dest }, timeout) end

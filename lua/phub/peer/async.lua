@@ -50,9 +50,6 @@ local function find_guard(node)
   while true do
     local pid, err = ask.node(node, { "async", core.self() }, ASK_MS)
     if not err then return pid end
-    if err.code == "not_supported" then
-      return nil, core.error("not_supported", node .. " runs a release of phub that has no node.async")
-    end
     if err.code ~= "node_receive_timeout" then return nil, err end
   end
 end

@@ -12,9 +12,9 @@ local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty t
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
----@field stages_bodies? true  nodes of 0.8.0 read it
----@field writes_several? true  likewise
----@field marks_restores? true  every node since 0.8.0 has it
+---@field stages_bodies? true  nodes of earlier releases read it
+---@field writes_several? true  nodes of 0.9.0 read it
+---@field marks_restores? true  likewise
 ---@field restore_wait? string  see core.restore_wait
 ---@field time integer  the node's clock
 ---@field is_ready boolean
@@ -33,13 +33,13 @@ local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty t
 ---@field has_database boolean
 ---@field is_empty boolean  known only with directories
 ---@field is_converted? boolean  likewise: some node's is
----@field stages_bodies true  the command of 0.8.0 refuses a restore without it
----@field is_upgraded true  likewise for earlier commands
+---@field stages_bodies true  commands before 0.9.0 refuse a restore without it
+---@field is_upgraded true  likewise
 ---@field members integer  the sum of their ids
----@field loaders? integer[]  those ids. With directories, only a plan with a node before 0.8.0 lacks them
+---@field loaders? integer[]  those ids. With directories, the command refuses a restore without them
 ---@field piece_bytes integer
 ---@field window_bytes? integer  the most that the command may transfer at once
----@field writes_several? true  with a database, only a plan with a node before 0.8.0 lacks it
+---@field writes_several? true  with a database, the command refuses a restore without it
 ---@field listeners string[]  the nodes of the hub, which take reports
 ---@field left_out string[]  a line for each node that does not take part, with the reason
 ---@field unflushed? table<string, true>  the nodes whose failing disks are needed

@@ -73,7 +73,6 @@ function sessions.coordinate(id)
 end
 
 --- A node that was frozen misses the last step of a restore, and sees no node go down. So an idle session asks.
---- A coordinator of 0.8.0 does not answer this question.
 ---@param id string
 ---@param session phub.backup.session
 ---@return boolean

@@ -25,12 +25,7 @@ local function named(names)
   return list
 end
 
--- A node of 0.8.0 has no view of hubs, but its actors are still shown.
-requests.hubs = { fields = {}, run = function(node)
-  local names, err = node:ask { "hub_map", "names" }
-  if err and err.code == "not_supported" then return {} end
-  return names, err
-end }
+requests.hubs = { fields = {}, run = function(node) return node:ask { "hub_map", "names" } end }
 
 requests.hub = { fields = { hub = is_text, text = is_text }, run = function(node, given)
   local map, err = node:ask({ "hub_map", "read", given.hub, given.text }, ANSWER_MS)

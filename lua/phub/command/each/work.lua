@@ -3,7 +3,6 @@ local bulk = require "phub.command.base.bulk"
 local jobs = require "phub.command.each.job"
 local method = require "phub.command.base.method"
 local out = require "phub.command.base.print"
-local release = require "phub.internal.release"
 
 local work = { NO_LIFE = "none" } -- as in phub.actor.repair
 
@@ -48,15 +47,14 @@ function work.expiry(job)
   return ("%s is more than 24 hours old, so %s"):format(job.path, risk)
 end
 
---- Tasks may outlast all that was stored of their owner. Only a node that is too old to search for them says "gone".
+--- Tasks may outlast all that was stored of their owner.
 ---@param session phub.each.session
 ---@param id string
 ---@return phub.each.outcome?, phub.error?
 local function erase_orphans(session, id)
   local outcome, err = work.ask(session, "erase", id, work.NO_LIFE, session.ms)
   if outcome == "done" then return "gone" end
-  if outcome ~= "gone" then return outcome, err end
-  return nil, release.refusal "the node"
+  return outcome, err
 end
 
 ---@return phub.each.outcome?  nil: it is unknown

@@ -7,7 +7,6 @@ local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local entries = require "phub.once.replay.entries"
 local future = require "phub.future"
-local gates = require "phub.internal.release"
 local journal = require "phub.once.replay.journal"
 local lives = require "phub.once.base.lives"
 local rehearsal = require "phub.once.replay.rehearsal"
@@ -172,7 +171,7 @@ local function new_entry(request)
   }
 end
 
---- False for a redistribution that 0.8.0 has made or may replay, because that release gives it no entry.
+--- False for a redistribution that the journal has passed without an entry, as releases up to 0.9.0 may have.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param request phub.once.request
@@ -185,7 +184,7 @@ function requests.has_entry(self, run, request)
   elseif journal.is_retracing(self, run) then
     recorded = journal.next_required(self, run)
   else
-    return gates.require(self.hub, gates.V0_9)
+    return true
   end
   return recorded ~= nil and recorded.is_redistribution == true and entries.match(recorded, new_entry(request))
 end
