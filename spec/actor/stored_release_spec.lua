@@ -58,20 +58,71 @@ local function check_loop_over_tables(node)
   await_reply(node, "1 5 6 3 2 4", "inbox:stops", "list") -- the order of an uninterrupted run in 0.8.0
 end
 
+local function check_limits(node)
+  eventually(function() -- nothing has asked for a permit, so only its stored spec can start this limiter
+    return assert.matches("_limit:stamps runs on", phub("why", "--at", node.name, "_limit:stamps"))
+  end, gateway.MS)
+  await_reply(node, "stamped", "office:1", "stamp")
+  await_reply(node, "letter 1, letter 2", "notes:letters", "list")
+end
+
+local function check_waits(node)
+  await_reply(node, "submitted, waited, timeout", "notes:overdue", "list")
+  await_reply(node, "submitted, waited, it is granted", "notes:decided", "list")
+  await_reply(node, "submitted", "notes:open", "list")
+  await_reply(node, true, "request:open", "decide", '"late"')
+  await_reply(node, "submitted, waited, it is late", "notes:open", "list")
+end
+
+-- What a replay in 0.9.0 makes of each journal. Later rules apply only to later runs.
+local OUTCOMES = {
+  steps = "recorded assigned",
+  upvalue = "unset",
+  alias = "labelled",
+  rows = "100 rows",
+  reason = "false nil",
+  null = '{"name":"ann"}',
+  addresses = "2 steps",
+}
+
+local function check_journals(node)
+  for name, outcome in pairs(OUTCOMES) do await_reply(node, outcome, "job:" .. name, "get") end
+  await_reply(node, ("worked"):rep(8, ", "), "notes:jobs", "list")
+  await_reply(node, OUTCOMES.rows, "notes:rows", "list")
+  await_reply(node, OUTCOMES.null, "notes:null", "list")
+  await_reply(node, "began", "notes:key", "list")
+
+  local is_stored_key = {}
+  for key in io.lines(SAMPLES:format "0.9.0" .. "keys.txt") do is_stored_key[key] = true end
+  eventually(function()
+    local key = json.decode(phub("call", "--json", "--at", node.name, "job:key", "get"))
+    return is_stored_key[key], key
+  end, gateway.MS)
+end
+
+-- As text, 0.10.0 would come before 0.9.0.
+local function minor_of(release) return tonumber(release:match "^0%.(%d+)") end
+
 local function check(release, storage)
+  local minor = minor_of(release)
   local node = serve(release, storage)
   local function call(...)
     return (json.decode(phub("call", "--json", "--timeout", "60", "--at", node.name, "club:chess", ...)))
   end
   eventually(function() return assert.same(EXPECTED, call "report") end, gateway.MS)
   assert.equal(1, call("open", "--key", "opening"))
-  if release ~= "0.4.0" then
+  if minor >= 5 then
     assert.equal("1\n", phub("call", "--timeout", "60", "--at", node.name, "locker:1", "fill", "--key", "filling"))
     assert.equal("2\n", phub("call", "--timeout", "60", "--at", node.name, "locker:1", "fill"))
   end
-  if release >= "0.6.0" then check_casts_and_reads(node) end
-  if release >= "0.7.0" then check_calls_at_once(node) end
-  if release >= "0.8.0" then check_loop_over_tables(node) end
+  if minor >= 6 then check_casts_and_reads(node) end
+  if minor >= 7 then check_calls_at_once(node) end
+  if minor >= 8 then check_loop_over_tables(node) end
+  if minor >= 9 then
+    check_limits(node)
+    check_waits(node)
+    check_journals(node)
+  end
   phub("status", "--at", node.name)
   assert.is_true(call "end_long_trial")
   assert.same(EXPECTED, call "report")
@@ -103,7 +154,7 @@ teardown(function()
   gateway.finish()
 end)
 
-for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0" } do
+for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0" } do
   local samples = SAMPLES:format(release)
 
   describe(("rows, keys, schedules and tasks of %s continue"):format(release), function()
@@ -124,6 +175,7 @@ local BEFORE_ORDERS = {
   ["0.6.0"] = "2025-11-25T12:00:11Z",
   ["0.7.0"] = "2025-11-25T12:00:04.4Z",
   ["0.8.0"] = "2025-11-25T12:00:06Z",
+  ["0.9.0"] = "2025-11-25T12:00:05Z",
 }
 
 for release, before_orders in pairs(BEFORE_ORDERS) do
