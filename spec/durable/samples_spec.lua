@@ -5,7 +5,7 @@ local simulated_command = require "spec.support.simulated_command"
 local tickets = require "spec.support.tickets"
 
 local SAMPLES = "spec/samples/cluster-%s/%s/%d.db"
-local sample = dofile "spec/samples/cluster-0.8.0/init.lua"
+local sample = dofile "spec/samples/cluster-0.9.0/init.lua"
 
 -- Only the first `kept` nodes get their directories; by default all.
 local function open(release, name, size, kept)
@@ -19,7 +19,7 @@ end
 
 local function assert_no_damage(cluster) assert.is_nil(cluster:log():match "[^\n]*damage[^\n]*") end
 
-for _, release in ipairs { "0.7.0", "0.8.0" } do
+for _, release in ipairs { "0.7.0", "0.8.0", "0.9.0" } do
   describe("the directories of " .. release, function()
     after_each(folders.remove)
 
@@ -61,24 +61,26 @@ for _, release in ipairs { "0.7.0", "0.8.0" } do
   end)
 end
 
-describe("the marks of a restore that 0.8.0 has not finished", function()
-  after_each(folders.remove)
+for _, release in ipairs { "0.8.0", "0.9.0" } do
+  describe(("the marks of a restore that %s has not finished"):format(release), function()
+    after_each(folders.remove)
 
-  it("keep all nodes from serving, since one of them lacks the backup", function()
-    local cluster <close> = open("0.8.0", "marks", 3)
-    for _ = 1, 3 do cluster:add() end
-    cluster:sleep(5000)
-    for _, node in ipairs(cluster) do
-      assert.equal("timeout", node:run(tickets.sell, 1, "k2", { timeout = 3000 }))
-      local _, text = simulated_command(node, { "status" })
-      assert.matches("Stop all nodes, empty their directories, and restore again", text, 1, true)
-    end
-  end)
+    it("keep all nodes from serving, since one of them lacks the backup", function()
+      local cluster <close> = open(release, "marks", 3)
+      for _ = 1, 3 do cluster:add() end
+      cluster:sleep(5000)
+      for _, node in ipairs(cluster) do
+        assert.equal("timeout", node:run(tickets.sell, 1, "k2", { timeout = 3000 }))
+        local _, text = simulated_command(node, { "status" })
+        assert.matches("Stop all nodes, empty their directories, and restore again", text, 1, true)
+      end
+    end)
 
-  it("let the restore finish once the directory of that node is lost", function()
-    local cluster <close> = open("0.8.0", "marks", 3, 2)
-    for _ = 1, 3 do cluster:add() end
-    for name = 1, sample.BOOTHS do assert.equal("<k2 is ticket 2>", cluster[3]:run(tickets.sell, name, "k2")) end
-    assert_no_damage(cluster)
+    it("let the restore finish once the directory of that node is lost", function()
+      local cluster <close> = open(release, "marks", 3, 2)
+      for _ = 1, 3 do cluster:add() end
+      for name = 1, sample.BOOTHS do assert.equal("<k2 is ticket 2>", cluster[3]:run(tickets.sell, name, "k2")) end
+      assert_no_damage(cluster)
+    end)
   end)
-end)
+end
