@@ -181,7 +181,7 @@ PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
 $(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
 
-GLIB_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/zones.o)
+GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/io/,new_files.o zones.o))
 $(GLIB_OBJ): OWN_CFLAGS = $(GLIB_CFLAGS)
 
 $(foreach d,obj lto,$(B)/$(d)/core/storage/postgres/setup.o): $(wildcard $(addprefix core/storage/postgres/,*.sql sql/*.sql))

@@ -15,7 +15,9 @@
 #include "io/command.h"
 #include "io/curl.h"
 #include "io/file_limit.h"
+#include "io/http_text.h"
 #include "io/io.h"
+#include "io/new_files.h"
 #include "io/sql_connection.h"
 #include "io/zones.h"
 #include "modules/modules.h"
@@ -294,6 +296,8 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_curl(ctx, L);
   lph_open_sql_connection(ctx, L);
   lph_open_zones(ctx, L);
+  lph_setfuncs(ctx, L, lph_http_text_functions);
+  lph_setfuncs(ctx, L, lph_new_file_functions);
   lph_open_foreign(ctx, L);
   lph_open_callbacks(ctx, L);
   lph_open_offload(ctx, L);

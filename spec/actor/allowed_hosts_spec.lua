@@ -52,12 +52,13 @@ describe("phub serve --allow-host", function()
     assert.matches("noconnection.*localhost is unreachable.*unsent=true", get "http://LocalHost:PORT/")
     assert.matches("localhost is unreachable", get "http://127.0.0.1@localhost:PORT/")
     assert.matches("after a redirect: localhost is.*unsent=nil", get "http://127.0.0.1:PORT/to/http://localhost:PORT/")
-    assert.equal(3, server.requests)
+    assert.equal("hello\n", get "http://localhost@127.1:PORT/") -- libcurl reads that as 127.0.0.1
+    assert.equal(4, server.requests)
     eventually(function() return node.process.errors:find "phub.http: localhost is unreachable" end, gateway.MS)
   end)
 
   it("refuses what is not a host", function()
-    for _, host in ipairs { "http://localhost", "localhost:80", "*.localhost", "" } do
+    for _, host in ipairs { "http://localhost", "localhost:80", "*.localhost", "", ".", ":::" } do
       local process = gateway.phub { "serve", file, "--allow-host", host }
       assert.equal(2, process:wait(gateway.MS).code)
       assert.matches("one name or address expected", process.errors)

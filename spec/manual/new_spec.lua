@@ -28,6 +28,12 @@ describe("phub new", function()
     assert.matches("DIR is empty", phub(2, "new", ""))
   end)
 
+  it("needs no other program, and leaves the permissions to the umask", function()
+    local line = "umask 027; cd %s; PATH=/nowhere %s %s/lua/bin/phub new a/b >&2 && stat -c %%a a a/b a/b/app.lua"
+    local _, out, errors = os_process.sh(line:format(dir, uv.exepath(), uv.cwd()), MS)
+    assert.equal("750\n750\n640\n", out, errors)
+  end)
+
   it("writes nothing if one of its files exists, even as a dangling link", function()
     folders.write(dir .. "/tsconfig.json", "mine")
     assert(uv.fs_symlink("nowhere", dir .. "/app.lua"))

@@ -1,6 +1,6 @@
 -- A seed repeats a run of a simulated cluster, event by event, in another OS process too.
 local folders = require "spec.support.folders"
-local quote = require "phub.testing.shell".quote
+local quote = require "phub.internal.shell_word"
 local testing = require "phub.testing"
 
 local PROCESSES, MS, EVENTS = 4, 5000, 5000

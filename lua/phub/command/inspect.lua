@@ -4,6 +4,7 @@ local inspection = require "phub.command.base.inspection"
 local out = require "phub.command.base.print"
 local outline = require "phub.inspect.values.outline"
 local render = require "phub.inspect.values.render"
+local shell_word = require "phub.internal.shell_word"
 local timestamp = require "phub.internal.timestamp"
 
 local MAX_HINTS = 3
@@ -69,16 +70,11 @@ local function say_head(report)
   end)
 end
 
-local function quoted(word)
-  if word:find "^[%w_.]+$" then return word end
-  return "'" .. word:gsub("'", [['\'']]) .. "'"
-end
-
 ---@param cuts phub.outline.cut[]
 local function say_cuts(cuts)
   for i = 1, math.min(#cuts, MAX_HINTS) do
     local cut = cuts[i]
-    say("-- to see more, add --path %s%s", quoted(cut.path), cut.skip > 0 and " --skip " .. cut.skip or "")
+    say("-- to see more, add --path %s%s", shell_word(cut.path), cut.skip > 0 and " --skip " .. cut.skip or "")
   end
 end
 

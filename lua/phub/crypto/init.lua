@@ -1,7 +1,6 @@
 -- Digests, signatures of webhooks, random bytes and passwords, from OpenSSL (doc/api/crypto.md).
 require "phub.internal.lua_version"
 local core = require "phub.core"
-local encodings = require "phub.crypto.encodings"
 local gen_server = require "phub.gen_server"
 local once = require "phub.once"
 local passwords = require "phub.crypto.passwords"
@@ -93,11 +92,11 @@ end
 
 ---@param bytes string
 ---@return string  in lower case
-function crypto.hex(bytes) return encodings.hex(check_string(1, "hex", bytes)) end
+function crypto.hex(bytes) return core.hex_encode(check_string(1, "hex", bytes)) end
 
 ---@param bytes string
 ---@return string  with padding
-function crypto.base64(bytes) return encodings.base64(check_string(1, "base64", bytes)) end
+function crypto.base64(bytes) return core.base64_encode(check_string(1, "base64", bytes)) end
 
 ---@param bytes string
 ---@return string  without padding
@@ -106,20 +105,20 @@ function crypto.base64url(bytes) return core.base64url_encode(check_string(1, "b
 ---@param text string
 ---@return string? bytes
 ---@return phub.error? err  `invalid_argument`
-function crypto.from_hex(text) return decoded(encodings.from_hex(check_string(1, "from_hex", text)), "hexadecimal") end
+function crypto.from_hex(text) return decoded(core.hex_decode(check_string(1, "from_hex", text)), "hexadecimal") end
 
 ---@param text string
 ---@return string? bytes
 ---@return phub.error? err  `invalid_argument`
 function crypto.from_base64(text)
-  return decoded(encodings.from_base64(check_string(1, "from_base64", text)), "base64")
+  return decoded(core.base64_decode(check_string(1, "from_base64", text)), "base64")
 end
 
 ---@param text string
 ---@return string? bytes
 ---@return phub.error? err  `invalid_argument`
 function crypto.from_base64url(text)
-  return decoded(encodings.from_base64url(check_string(1, "from_base64url", text)), "base64url")
+  return decoded(core.base64url_decode(check_string(1, "from_base64url", text), true), "base64url")
 end
 
 -- ---- Passwords

@@ -1,6 +1,5 @@
 -- Hashes of passwords, in the PHC string format: $scrypt$ln=15,r=8,p=3$SALT$KEY, with base 64 without padding.
 local core = require "phub.core"
-local encodings = require "phub.crypto.encodings"
 local scrypt = require "phub.crypto.scrypt"
 
 local passwords = {}
@@ -17,7 +16,7 @@ local MAX_MEMORY, MAX_WORK = 256 << 20, 2 << 30 -- bytes; stored hashes may come
 
 ---@param bytes string
 ---@return string
-local function encode(bytes) return (encodings.base64(bytes):gsub("=", "")) end
+local function encode(bytes) return (core.base64_encode(bytes):gsub("=", "")) end
 
 ---@param password string
 ---@return string
@@ -41,8 +40,8 @@ local function parse(hash)
   local ln, r, p, salt, key = hash:match "^%$scrypt%$ln=([1-9]%d?),r=([1-9]%d?),p=([1-9]%d?)%$([^$]*)%$([^$]*)$"
   if not ln then return nil end
   local cost = { ln = tonumber(ln), r = tonumber(r), p = tonumber(p) }
-  local salt_bytes = encodings.from_base64(salt --[[@as string]])
-  local key_bytes = encodings.from_base64(key --[[@as string]])
+  local salt_bytes = core.base64_decode(salt --[[@as string]])
+  local key_bytes = core.base64_decode(key --[[@as string]])
   if not (salt_bytes and key_bytes and #key_bytes >= MIN_KEY_BYTES and is_affordable(cost)) then return nil end
   return { cost = cost, salt = salt_bytes, key = key_bytes }
 end

@@ -1,4 +1,5 @@
 -- A cursor is the position of a page's last row, in hexadecimal digits. Users hold cursors, so reading trusts nothing.
+local core = require "phub.core"
 local fields = require "phub.find.fields"
 
 local cursor = {}
@@ -13,23 +14,19 @@ local TAGS = { integer = "i", float = "d", string = "s", ["true"] = "t", ["false
 local FORMATS = { i = ">i8", d = ">d", s = "s1" }
 local BOOLEANS = { t = true, f = false }
 
----@param bytes string
----@return string
-function cursor.hex(bytes) return (bytes:gsub(".", function(byte) return ("%02x"):format(byte:byte()) end)) end
-
 ---@param order? string  as in the query. A cursor is valid only with the same order
 ---@param position phub.find.position
 ---@return string
 function cursor.write(order, position)
   local value = position.value ---@type any
   local tag = TAGS[type(value) == "string" and "string" or math.type(value) or tostring(value)]
-  return cursor.hex(HEAD:pack(order or "", position.name, tag) .. (FORMATS[tag] or ""):pack(value))
+  return core.hex_encode(HEAD:pack(order or "", position.name, tag) .. (FORMATS[tag] or ""):pack(value))
 end
 
 ---@param text string
 ---@return phub.find.position
 local function decode(text)
-  local bytes = text:gsub("%x%x", function(digits) return string.char(tonumber(digits, 16)) end)
+  local bytes = assert(core.hex_decode(text))
   local _, name, tag, rest = HEAD:unpack(bytes)
   return { name = name, value = fields.normalise(FORMATS[tag] and FORMATS[tag]:unpack(bytes, rest) or BOOLEANS[tag]) }
 end

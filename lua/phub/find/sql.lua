@@ -1,7 +1,6 @@
 -- The SQL of finds and of their indexes. Values are parameters. Field names are checked identifiers, written as literals
 -- so that the expressions match those of an index.
 local core = require "phub.core"
-local cursor = require "phub.find.cursor"
 local fields = require "phub.find.fields"
 
 local sql = {}
@@ -37,7 +36,7 @@ end
 ---@param type_name string
 ---@return string
 local function bind(statement, value, type_name)
-  statement[#statement + 1] = type_name == "bytea" and "\\x" .. cursor.hex(tostring(value)) or tostring(value)
+  statement[#statement + 1] = type_name == "bytea" and "\\x" .. core.hex_encode(tostring(value)) or tostring(value)
   return ("$%d::%s"):format(#statement - 1, type_name)
 end
 

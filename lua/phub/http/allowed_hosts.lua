@@ -1,4 +1,5 @@
--- The hosts that `phub serve --allow-host` leaves reachable. Names are compared as text, and are not resolved.
+-- The hosts that `phub serve --allow-host` leaves reachable. Hosts are compared as libcurl reads them, and names are
+-- not resolved.
 local core = require "phub.core"
 
 local allowed_hosts = {}
@@ -8,27 +9,27 @@ local warned, warnings = {}, 0
 
 local MAX_WARNINGS = 100
 
+-- In lower case, and without the brackets of an address or the last dot of a name.
+local function host_of(url)
+  local host = core.url_host(url)
+  if not host then return nil end
+  host = host:lower()
+  return host:match "^%[(.*)%]$" or host:gsub("%.$", ""):match ".+"
+end
+
 --- The form in which hosts are compared; nil for anything but a name or an address.
 ---@param host string
 ---@return string?
 function allowed_hosts.normalize(host)
-  host = host:lower()
   local address = host:match "^%[(.*)%]$" or host
-  if address:find "^%x*:%x*:[%x:.]*$" then return address end
-  return host:gsub("%.$", ""):match "^[a-z0-9._\128-\255-]+$"
+  if address:find "^%x*:%x*:[%x:.]*$" then return host_of(("http://[%s]"):format(address)) end
+  return host:find "^[A-Za-z0-9._\128-\255-]+$" and host_of("http://" .. host)
 end
 
 ---@param hosts string[]  that `normalize` accepts
 function allowed_hosts.restrict(hosts)
   allowed = {}
   for _, host in ipairs(hosts) do allowed[assert(allowed_hosts.normalize(host))] = true end
-end
-
--- nil for an authority that libcurl might read differently, such as one with two "@".
-local function host_of(url)
-  local authority = (url:match "^%a+://([^/?#]+)" or ""):gsub("^[^@\\]*@", "")
-  local host = authority:match "^(%b[]):?%d*$" or authority:match "^([^:]+):?%d*$"
-  return host and allowed_hosts.normalize(host)
 end
 
 --- Why the URL must not be requested; nil if it may be. The first refusal of a host is logged.

@@ -54,6 +54,8 @@ local NEEDS_BODY = { POST = true, PUT = true, PATCH = true }
 
 local function is_token(value) return type(value) == "string" and value:find(TOKEN) ~= nil end
 
+-- The host as it is written. Journals hold this text, so it must not be libcurl's, which rewrites addresses in ways
+-- that depend on its version. allowed_hosts.lua asks libcurl.
 local function host_of(url)
   if type(url) ~= "string" or #url > MAX_URL or url:find "[\0- \127]" then return nil end
   local authority = (url:lower():match "^https?://([^/?#]+)" or ""):gsub("^[^@\\]*@", ""):gsub(":[0-9]*$", "")

@@ -4,7 +4,6 @@
 -- refuse. Its pauses keep the cost at 1 % of one connection's time, whatever the size of the database.
 local connection = require "phub.find.connection"
 local core = require "phub.core"
-local encodings = require "phub.crypto.encodings"
 
 local database_sizes = {}
 
@@ -91,7 +90,7 @@ end
 
 ---@param bytes string
 ---@return string
-local function bytea(bytes) return "\\x" .. encodings.hex(bytes) end
+local function bytea(bytes) return "\\x" .. core.hex_encode(bytes) end
 
 --- Scans the hub's rows. After a failure, the next call continues at the same page. Calls must not overlap.
 ---@param hub phub.hub

@@ -1,5 +1,6 @@
 -- Values as JSON (RFC 8259), for the command `phub` and the status page. Unlike phub.json, this writer accepts every
 -- value, and escapes what could steer a terminal.
+local as_utf8 = require "phub.internal.as_utf8"
 local core = require "phub.core"
 
 local json = {}
@@ -12,18 +13,6 @@ local ESCAPED = { '[\0-\31"\\\127]', "\xC2[\x80-\x9F]", "\xE2\x80[\xA8-\xAE]", "
 local ESCAPES = { ['"'] = '\\"', ["\\"] = "\\\\", ["\n"] = "\\n" }
 for first, last in pairs { [0] = 0x1F, [0x7F] = 0x9F, [0x2028] = 0x202E, [0x2066] = 0x2069 } do
   for point = first, last do ESCAPES[utf8.char(point)] = ESCAPES[utf8.char(point)] or ("\\u%04x"):format(point) end
-end
-
--- JSON is UTF-8: each byte that is none becomes U+FFFD.
-local function as_utf8(text)
-  local parts, from = {}, 1
-  while true do
-    local ok, bad = utf8.len(text, from)
-    if ok then break end
-    parts[#parts + 1] = text:sub(from, bad - 1) .. "\u{FFFD}"
-    from = bad + 1
-  end
-  return table.concat(parts) .. text:sub(from)
 end
 
 ---@param text string

@@ -1,4 +1,4 @@
--- The databases that `phub serve --allow-database` leaves reachable. Names are compared as text, and are not resolved.
+-- The databases that `phub serve --allow-database` leaves reachable. Names are not resolved.
 local allowed_hosts = require "phub.http.allowed_hosts"
 
 local allowed = {}

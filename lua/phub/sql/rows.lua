@@ -1,7 +1,6 @@
 -- Turns PostgreSQL's text into Lua values.
 local core = require "phub.core"
 local dates = require "phub.http.dates"
-local encodings = require "phub.crypto.encodings"
 local json = require "phub.json"
 
 local rows = {}
@@ -29,7 +28,7 @@ end
 
 ---@param text string
 ---@return string
-function rows.as_bytes(text) return text:find "^\\x" and encodings.from_hex(text:sub(3)) or error("not in hex", 0) end
+function rows.as_bytes(text) return text:find "^\\x" and core.hex_decode(text:sub(3)) or error("not in hex", 0) end
 
 local function seconds_of(clock)
   local hours, minutes, seconds = (clock .. ":0:0"):match "(%d+):(%d+):(%d+)"

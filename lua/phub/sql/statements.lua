@@ -1,6 +1,5 @@
 -- Checks a statement of the program, and encodes its parameters.
 local core = require "phub.core"
-local encodings = require "phub.crypto.encodings"
 local json = require "phub.json"
 local program = require "phub.internal.program"
 
@@ -134,7 +133,7 @@ function statements.array(list)
     local i = #items + 1
     if list[i] == nil then raise "sql.array takes a list without holes or names: write json.null for NULL" end
     local text, oid = encode(list[i], "sql.array: element ", i)
-    if text and oid == BYTEA then text = "\\x" .. encodings.hex(text) end
+    if text and oid == BYTEA then text = "\\x" .. core.hex_encode(text) end
     if oid == TIMESTAMPTZ then table.insert(times, i) end
     items[i] = text and '"' .. text:gsub('["\\]', "\\%0") .. '"' or "NULL"
   end

@@ -3,6 +3,7 @@
 local process = require "phub.process"
 local program = require "phub.testing.program"
 local shell = require "phub.testing.shell"
+local shell_word = require "phub.internal.shell_word"
 
 ---@class phub.testing.processes
 local Processes = {}
@@ -12,8 +13,6 @@ local POLL_MS = 2
 -- Lua would prefer these variables to the plain ones.
 local UNSET_VERSIONED_PATHS = _VERSION:gsub("Lua (%d+)%.(%d+)", "-u LUA_PATH_%1_%2 -u LUA_CPATH_%1_%2")
 local MAIN = 'require "phub".run(require "phub.testing.program".serve)'
-
-local quoted = shell.quote
 
 -- What a shell command prints first.
 local function ask(command)
@@ -28,13 +27,13 @@ function Processes:begin(i)
   i = i or #self.nodes + 1
   local requests = ("%s/n%d"):format(self.folder, i)
   os.remove(requests) -- the old one may hold half a request
-  assert(os.execute("mkfifo " .. quoted(requests)))
+  assert(os.execute("mkfifo " .. shell_word(requests)))
   local node = { requests = assert(io.open(requests, "r+")) } -- so it can be written to without a reader
   node.answers = assert(io.popen(table.concat({
     "exec env", UNSET_VERSIONED_PATHS,
-    "PHUB_LOG=debug LUA_PATH=" .. quoted(package.path), "LUA_CPATH=" .. quoted(package.cpath),
-    "XDG_RUNTIME_DIR=" .. quoted(self.folder), quoted(self.lua), "-e", quoted(MAIN),
-    "<", quoted(requests), "3>&1 >&2 2>>", quoted(requests .. ".log"),
+    "PHUB_LOG=debug LUA_PATH=" .. shell_word(package.path), "LUA_CPATH=" .. shell_word(package.cpath),
+    "XDG_RUNTIME_DIR=" .. shell_word(self.folder), shell_word(self.lua), "-e", shell_word(MAIN),
+    "<", shell_word(requests), "3>&1 >&2 2>>", shell_word(requests .. ".log"),
   }, " ")))
   self.nodes[i] = node
   node.pid = self:call(i, "pid")

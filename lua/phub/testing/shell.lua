@@ -1,11 +1,8 @@
--- The temporary folders of a cluster, and the quoting that their names need.
+-- The temporary folders of a cluster.
 local core = require "phub.core"
+local shell_word = require "phub.internal.shell_word"
 
 local shell = {}
-
----@param text string
----@return string  one word of a shell command
-function shell.quote(text) return "'" .. text:gsub("'", "'\\''") .. "'" end
 
 --- Makes a private folder in TMPDIR, or raises.
 ---@return string  its absolute path
@@ -19,6 +16,6 @@ end
 --- Removes a folder with all that it holds.
 ---@param folder string
 ---@return boolean?
-function shell.remove_folder(folder) return (os.execute("rm -rf " .. shell.quote(folder))) end
+function shell.remove_folder(folder) return (os.execute("rm -rf " .. shell_word(folder))) end
 
 return shell

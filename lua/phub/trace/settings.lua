@@ -44,9 +44,7 @@ local function read_integer(name, default)
   return default
 end
 
-local function unescape(text)
-  return (text:gsub("%%(%x%x)", function(hex) return string.char(tonumber(hex, 16)) end))
-end
+local function unescape(text) return (core.percent_decode(text)) end
 
 local function read_pairs(name)
   local found = {}

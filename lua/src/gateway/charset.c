@@ -1,4 +1,4 @@
-/* Converts the text of forms to UTF-8, with the C library's iconv. */
+/* Converts the text of forms and files to UTF-8, with the C library's iconv. */
 #include <iconv.h>
 
 #include "gateway/gateway.h"

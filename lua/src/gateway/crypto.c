@@ -96,41 +96,6 @@ static int equals_secret(lua_State *L) {
   return 1;
 }
 
-/* base64url_encode(bytes) -> text without padding */
-static int base64url_encode(lua_State *L) {
-  int size;
-  const unsigned char *bytes = check_bytes(L, 1, &size);
-  luaL_Buffer b;
-  char *text = luaL_buffinitsize(L, &b, (size_t)size / 3 * 4 + 5);
-  int n = EVP_EncodeBlock((unsigned char *)text, bytes, size);
-  while (n > 0 && text[n - 1] == '=') n--;
-  for (int i = 0; i < n; i++) text[i] = text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i];
-  luaL_pushresultsize(&b, (size_t)n);
-  return 1;
-}
-
-/* base64url_decode(text without padding) -> bytes, or nothing */
-static int base64url_decode(lua_State *L) {
-  int size;
-  const unsigned char *text = check_bytes(L, 1, &size);
-  if (size % 4 == 1) return 0;
-  luaL_Buffer b;
-  luaL_buffinit(L, &b);
-  for (int at = 0; at < size; at += 4) {
-    unsigned char group[] = "AAAA", bytes[3];
-    int n = size - at < 4 ? size - at : 4;
-    for (int i = 0; i < n; i++) {
-      unsigned char c = text[at + i];
-      if (c == '+' || c == '/' || c == '=') return 0;
-      group[i] = c == '-' ? '+' : c == '_' ? '/' : c;
-    }
-    if (EVP_DecodeBlock(bytes, group, 4) != 3) return 0;
-    luaL_addlstring(&b, (const char *)bytes, (size_t)n - 1);
-  }
-  luaL_pushresult(&b);
-  return 1;
-}
-
 const luaL_Reg lph_crypto_functions[] = {{"digest", digest},
                                          {"hmac", hmac},
                                          {"hmac_sha256", hmac_sha256},
@@ -139,6 +104,4 @@ const luaL_Reg lph_crypto_functions[] = {{"digest", digest},
                                          {"public_key", lph_public_key},
                                          {"verify_signature", lph_verify_signature},
                                          {"equals_secret", equals_secret},
-                                         {"base64url_encode", base64url_encode},
-                                         {"base64url_decode", base64url_decode},
                                          {NULL, NULL}};

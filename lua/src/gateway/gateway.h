@@ -19,7 +19,7 @@ extern const luaL_Reg lph_crypto_functions[], lph_fingerprint_functions[], lph_s
 /* charset.c, frames.c, poll_set.c */
 extern const luaL_Reg lph_charset_functions[], lph_frame_functions[], lph_poll_set_functions[];
 
-/* target.c */
-extern const luaL_Reg lph_target_functions[];
+/* encodings.c, target.c */
+extern const luaL_Reg lph_encoding_functions[], lph_target_functions[];
 
 #endif

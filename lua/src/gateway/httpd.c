@@ -280,6 +280,7 @@ void lph_open_gateway(lph_ctx *ctx, lua_State *L) {
                                      {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
   lph_setfuncs(ctx, L, lph_crypto_functions);
+  lph_setfuncs(ctx, L, lph_encoding_functions);
   lph_setfuncs(ctx, L, lph_fingerprint_functions);
   lph_setfuncs(ctx, L, lph_charset_functions);
   lph_setfuncs(ctx, L, lph_frame_functions);

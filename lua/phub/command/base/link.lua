@@ -19,11 +19,7 @@ local chosen_address ---@type string?  of a local node whose name is ambiguous
 local pinned ---@type phub.cluster_identity?  to which every later connection must lead
 
 -- Nobody calls it by this name, but no other may have it.
-local function own_name()
-  local file <close> = io.open "/proc/sys/kernel/random/uuid"
-  local id = file and file:read "l" or ("%d.%d"):format(os.time(), math.random(1 << 30))
-  return ("phub-%s@command"):format(id)
-end
+local function own_name() return ("phub-%s@command"):format(core.hex_encode(core.random_bytes(16))) end
 
 -- Nothing is listened on, so these times are for both sides: the node may expect frequent heartbeats.
 local function start()

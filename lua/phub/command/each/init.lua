@@ -11,6 +11,7 @@ local lists = require "phub.command.each.list"
 local method = require "phub.command.base.method"
 local out = require "phub.command.base.print"
 local selection = require "phub.command.each.selection"
+local shell_word = require "phub.internal.shell_word"
 local work = require "phub.command.each.work"
 
 local MAX_CONCURRENCY, NAMED = 1000, 3
@@ -67,11 +68,6 @@ end
 local function fail(problem)
   out.complain(problem)
   return command.NO
-end
-
-local function shell_word(text)
-  if text:find "^[%w_./:@,-]+$" then return text end
-  return "'" .. text:gsub("'", [['\'']]) .. "'"
 end
 
 local function resume_hint(given, job)

@@ -36,8 +36,6 @@ local OUTCOMES = { done = true, gone = true, new = true, refused = true, failed 
 
 local function escape(byte) return ("%%%02X"):format(byte:byte()) end
 
-local function unescape(hex) return string.char(tonumber(hex, 16)) end
-
 local function line_of(...)
   local words = { ... }
   for i, word in ipairs(words) do words[i] = tostring(word):gsub("[\0- %%\127]", escape) end
@@ -47,7 +45,7 @@ end
 local function words_of(line)
   local words = {}
   for word in (line:match "^(.* )%.\r?$" or ""):gmatch "([^ ]*) " do
-    table.insert(words, (word:gsub("%%(%x%x)", unescape)))
+    table.insert(words, (core.percent_decode(word)))
   end
   return words
 end

@@ -3,6 +3,7 @@ local command = require "phub.command"
 local core = require "phub.core"
 local json = require "phub.json"
 local out = require "phub.command.base.print"
+local shell_word = require "phub.internal.shell_word"
 
 local HERE = debug.getinfo(1, "S").source:match "^@?(.-)[^/]*$"
 
@@ -13,13 +14,6 @@ local TEMPLATED = {
 }
 
 ---@alias phub.new.file { path: string, text: string }
-
----@param word string
----@return string
-local function shell_quote(word)
-  if word:find "^[%w_./-]+$" then return word end
-  return "'" .. word:gsub("'", [['\'']]) .. "'"
-end
 
 ---@param directory string
 ---@return phub.new.file[]
@@ -45,15 +39,13 @@ end
 ---@return boolean
 local function exists(path) return os.rename(path, path) == true end
 
---- Lua can neither make a directory nor open a file exclusively, so the shell does both.
----@param verb string
+---@param make fun(path: string): boolean?, string?
 ---@param path string
 ---@param created string[]  gets the path
 ---@return string? problem
-local function create(verb, path, created)
-  local shell = assert(io.popen(("exec 2>&1; set -C; %s %s"):format(verb, shell_quote(path))))
-  local message = shell:read "a"
-  if not shell:close() then return message:match ".*: ([^\n]+)" or message end
+local function create(make, path, created)
+  local ok, problem = make(path)
+  if not ok then return problem end
   created[#created + 1] = path
 end
 
@@ -65,11 +57,11 @@ local function create_empty(path, created)
     local parent = path:sub(1, last --[[@as integer]])
     if not core.real_path(parent .. "/.") then
       if exists(parent) then return parent .. " is not an accessible directory" end
-      local problem = create("mkdir", parent, created)
+      local problem = create(core.make_directories, parent, created)
       if problem then return problem end
     end
   end
-  return create(": >", path, created)
+  return create(core.make_empty_file, path, created)
 end
 
 ---@param file phub.new.file
@@ -112,7 +104,7 @@ local function run(given)
     return command.NO
   end
   out.line(("Wrote an application to %s. Its README.md goes from here to a deploy:"):format(out.plain(directory)))
-  out.line("  cd " .. out.plain(shell_quote(directory)))
+  out.line("  cd " .. out.plain(shell_word(directory)))
   out.line "  phub serve app.lua --static public --dev"
   return command.DONE
 end

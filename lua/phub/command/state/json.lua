@@ -23,22 +23,12 @@ local JSON_RULES = { max_depth = 4 * MAX_TABLES + 7, unique_names = true }
 ---@param problem string
 local function refuse(problem) error { problem = problem } end
 
--- Tables, because gsub with a function cannot yield, and would exceed unyieldable_timeout on a long string.
-local HEX_OF, BYTE_OF = {}, {}
-for code = 0, 255 do
-  local byte, hex = string.char(code), ("%02x"):format(code)
-  HEX_OF[byte], BYTE_OF[hex] = hex, byte
-end
-
----@param bytes string
----@return string
-local function to_hex(bytes) return (bytes:gsub(".", HEX_OF)) end
-
 ---@param text any
 ---@return string
 local function from_hex(text)
-  if type(text) ~= "string" or #text % 2 == 1 or text:find "%X" then refuse "pairs of hexadecimal digits expected" end
-  return (text:lower():gsub("..", BYTE_OF))
+  local bytes = type(text) == "string" and core.hex_decode(text)
+  if not bytes or #text ~= 2 * #bytes then refuse "pairs of hexadecimal digits expected" end
+  return bytes --[[@as string]]
 end
 
 local CONSTANTS = { inf = math.huge, ["-inf"] = -math.huge, nan = 0 / 0 }
@@ -122,11 +112,11 @@ end
 ---@return string
 local function encode_leaf(x)
   local kind = math.type(x) or type(x)
-  if kind == "string" then return utf8.len(x) and json.string(x) or tagged("$bytes", to_hex(x)) end
+  if kind == "string" then return utf8.len(x) and json.string(x) or tagged("$bytes", core.hex_encode(x)) end
   if kind == "integer" or kind == "boolean" then return tostring(x) end
   if kind == "float" then return encode_float(x) end
   if x == nil then return tagged("$lua", "nil") end
-  return tagged("$packed", to_hex(assert(core.state_pack(x))))
+  return tagged("$packed", core.hex_encode(assert(core.state_pack(x))))
 end
 
 ---@param t table

@@ -4,7 +4,6 @@
 -- random, which is why the request needs no token.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
-local encodings = require "phub.crypto.encodings"
 local response = require "phub.gateway.http.response"
 
 local acks = {}
@@ -23,11 +22,11 @@ local Record = { __close = function(record) records[record.id] = nil end }
 
 ---@param node string
 ---@return string
-local function digest_of(node) return encodings.hex(core.digest("sha256", node)):sub(1, NODE_DIGITS) end
+local function digest_of(node) return core.hex_encode(core.digest("sha256", node)):sub(1, NODE_DIGITS) end
 
 ---@return string
 function acks.new_id()
-  return digest_of(core.node_started() and core.node_self() or "") .. encodings.hex(core.random_bytes(RANDOM_BYTES))
+  return digest_of(core.node_started() and core.node_self() or "") .. core.hex_encode(core.random_bytes(RANDOM_BYTES))
 end
 
 ---@param id string

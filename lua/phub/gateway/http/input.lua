@@ -10,16 +10,11 @@ local MAX_DEPTH = 32
 local NO_QUERY = {} -- never changed
 local BRACE = ("{"):byte()
 
----@param hex string
----@return string
-local function byte_of(hex) return string.char(tonumber(hex, 16)) end
-
 ---@param text string
 ---@return string?  nil unless each % begins an escape
 function input.unescape_bytes(text)
-  local _, signs = text:gsub("%%", "")
-  local decoded, escapes = text:gsub("%%(%x%x)", byte_of)
-  return escapes == signs and decoded or nil
+  local bytes, is_well_formed = core.percent_decode(text)
+  return is_well_formed and bytes or nil
 end
 
 ---@param text string
@@ -32,7 +27,7 @@ end
 --- As in browsers, a % that begins no escape stands for itself, and a byte that is not UTF-8 becomes U+FFFD.
 ---@param text string
 ---@return string
-local function unescape_tolerantly(text) return as_utf8((text:gsub("%%(%x%x)", byte_of))) end
+local function unescape_tolerantly(text) return as_utf8((core.percent_decode(text))) end
 
 --- Parses a query or a URL-encoded form. Returns nil if it is malformed.
 ---@param text string

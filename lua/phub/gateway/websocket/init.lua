@@ -8,7 +8,6 @@
 --   output.lua      the frames that wait for a slow client
 local Connection = require "phub.gateway.websocket.connection"
 local core = require "phub.core"
-local encodings = require "phub.crypto.encodings"
 local response = require "phub.gateway.http.response"
 local Session = require "phub.gateway.websocket.session"
 
@@ -52,7 +51,7 @@ end
 return function(request, config)
   local refusal = check(request)
   if refusal then return refusal end
-  local accept = encodings.base64(core.digest("sha1", request.headers["sec-websocket-key"] .. GUID))
+  local accept = core.base64_encode(core.digest("sha1", request.headers["sec-websocket-key"] .. GUID))
   local function stream(socket)
     local connection = Connection.new(socket, core.frame_reader(), config.io_timeout)
     connection:start(Session.new(connection, config))

@@ -2,7 +2,6 @@
 local access = require "phub.gateway.http.access"
 local Calls = require "phub.gateway.websocket.calls"
 local core = require "phub.core"
-local encodings = require "phub.crypto.encodings"
 local failure = require "phub.gateway.base.failure"
 local frames = require "phub.gateway.websocket.frames"
 local json = require "phub.json"
@@ -170,7 +169,7 @@ function Session:authenticate(given)
   local seconds = self:seconds_left()
   local ready = assert(json.encode {
     ready = true, max_bytes = self.config.max_body, expires_in = seconds < math.huge and seconds // 0.001 / 1000 or nil,
-    nonce = encodings.hex(core.random_bytes(NONCE_BYTES)), -- for the keys of a client without good random numbers
+    nonce = core.hex_encode(core.random_bytes(NONCE_BYTES)), -- for the keys of a client without good random numbers
   })
   self.connection:send(ready:sub(1, -2) .. "," .. self:describe_liveness())
 end

@@ -75,7 +75,7 @@ function segments.repair_indexes(self)
     local bodies = read_patiently(self, { name })
     if not bodies then return end
     local is_lost = core.once_search_segment(bodies[1], "") == false
-    if is_lost then error(UNKNOWN_KEYS:format(("%02x"):rep(#name):format(name:byte(1, -1))), 0) end
+    if is_lost then error(UNKNOWN_KEYS:format(core.hex_encode(name)), 0) end
     core.once_index_segment(self.pid, name, bodies[1])
     if not self:checkpoint() then return end
   end
