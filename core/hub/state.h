@@ -19,6 +19,9 @@ bool ph_hub_start_awaits_state(ph_hub *h, uint64_t token);
 /* Sets ph_entry.polls for the function of this start. */
 void ph_hub_start_has_polled(ph_hub *h, uint64_t token);
 
+/* As ph_hub_record, for the next ph_child_save. After PH_ENOMEM, no record is pending. */
+int ph_child_put_record(ph_child *c, ph_key key, ph_key value) PH_MUST_CHECK;
+
 bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len);
 
 /* When a timer wakes the child that sleeps on this node, in ms of the wall clock. 0: none does. */

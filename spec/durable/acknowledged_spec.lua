@@ -136,33 +136,3 @@ describe("a durable child whose requests fail", function()
     assert.is_true(tries > 4 and tries < 20, tries)
   end)
 end)
-
-describe("a state that holds one table in two places", function()
-  local function warnings(shared)
-    local cluster <close> = cluster_of(1)
-    cluster[1]:run(function(share)
-      local function init() return { list = {}, by_name = {} } end
-      local function handle_call(state, name)
-        table.insert(state.list, {})
-        state.by_name[name] = share and #state.list > 20 and state.list[#state.list] or {}
-        return true
-      end
-      package.loaded.game = {
-        start = function() return phub.gen_server.start_link { init = init, handle_call = handle_call } end,
-      }
-      for i = 1, 60 do
-        assert(phub.call("h", { id = "game" .. i % 2, start = { "game", "start" }, durable = true }, "player" .. i))
-      end
-    end, shared)
-    local lines = {}
-    for line in cluster:log():gmatch "warn: [^\n]*" do lines[#lines + 1] = line end
-    return lines
-  end
-
-  it("is reported once", function()
-    assert.same({}, warnings(false))
-    local lines = warnings(true)
-    assert.equal(1, #lines)
-    assert.matches("child game1 of hub h.*state%.[%w_%.%[%]]+: a table that is also in another place", lines[1])
-  end)
-end)

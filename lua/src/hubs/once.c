@@ -302,8 +302,7 @@ static int pack_state(lua_State *L) {
   lua_settop(L, 1);
   int err = lph_save_pack(L, lp, 1, path, sizeof path);
   if (err) return lph_error(L, err, "%s", path);
-  const ph_bytes *saved = rare_of(lp)->saved;
-  bool is_same = saved && ph_same(saved->data, saved->len, ph_buf_at(b), ph_buf_size(b));
+  bool is_same = lph_is_saved(lp, ph_buf_at(b), ph_buf_size(b));
   push_packed(L, b);
   lua_pushboolean(L, !is_same || lph_timers_differ(L, lp));
   return 2;

@@ -1,6 +1,9 @@
 /* process.save and process.saved: children that save their state themselves. */
+#include "hub/state.h"
 #include "hubs/hubs.h"
 #include "process/lsched.h"
+#include "values/sharing.h"
+#include "values/versioned.h"
 
 static int refuse(lua_State *L, const char *function, int err) {
   if (err == PH_ENOCHILD)
@@ -46,9 +49,12 @@ static int push_saved(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *st
     return 1;
   }
   size_t n = state->len; /* Finalizers that run meanwhile may save another one. */
-  ph_reader_init(&r, lua_pushlstring(L, (const char *)state->data, n), n);
+  const char *copy = lua_pushlstring(L, (const char *)state->data, n);
+  ph_reader_init(&r, copy, n);
   int err = lph_unpack(ctx, L, &r);
-  return err ? lph_error(L, err, NULL) : 1;
+  if (err) return lph_error(L, err, NULL);
+  (void)lph_restore_sharing(ctx, L, (ph_key){copy, n});
+  return 1;
 }
 
 static int saved_again(lua_State *L, int status, lua_KContext k) {
@@ -78,9 +84,14 @@ static int save_value(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *st
     return lph_error(L, PH_EINVAL,
                      "process.save: the state of a durable gen_server is saved for it");
   }
+  ph_buf sharing;
+  ph_buf_init(&sharing, ctx->env);
   ph_buf_reset(b);
-  int err = lph_pack(ctx, L, 1, b, path, sizeof path);
-  if (!err) err = b->oom ? PH_ENOMEM : ph_child_save(c, t->w.obj.ref, ph_buf_at(b), ph_buf_size(b));
+  int err = lph_pack_state(ctx, L, 1, LPH_FIRST_VERSION, b, &sharing, path, sizeof path);
+  ph_key record = {ph_buf_at(&sharing), ph_buf_size(&sharing)};
+  if (!err) err = ph_child_put_record(c, lph_sharing_key(), record);
+  ph_buf_deinit(&sharing);
+  if (!err) err = ph_child_save(c, t->w.obj.ref, ph_buf_at(b), ph_buf_size(b));
   if (!err) return lph_wait(L, t, is_saved);
   lph_wait_drop(t);
   return err == PH_ENOMEM ? lph_error(L, err, NULL) : lph_error(L, err, "process.save: %s", path);

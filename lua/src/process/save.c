@@ -6,13 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hub/once.h"
 #include "process/handover.h"
 #include "process/once.h"
-#include "values/values.h"
+#include "values/sharing.h"
 #include "values/versioned.h"
-
-/* Its address is the registry's key for the set of modules that have got that warning. */
-static const char sharing_warned = 0;
 
 void lph_push_module_name(lua_State *L, int idx) {
   lua_getfield(L, LUA_REGISTRYINDEX, LUA_LOADED_TABLE);
@@ -22,27 +20,6 @@ void lph_push_module_name(lua_State *L, int idx) {
     return;
   }
   lua_pushliteral(L, "");
-}
-
-/* True the first time on this node for the server's code, which is known by the place of its init
- * function: a module's table may be made anew for each server. */
-static bool is_first_warning(lua_State *L, const lph_proc *lp) {
-  char place[LPH_PLACE] = "?";
-  int top = lua_gettop(L);
-  luaL_checkstack(L, 6, NULL);
-  lph_slot_push(lph_proc_ctx(lp), L, lp->module->slot);
-  if (lua_getfield(L, -1, "init") == LUA_TFUNCTION) lph_place(L, -1, place);
-  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &sharing_warned) != LUA_TTABLE) {
-    lua_newtable(L);
-    lua_pushvalue(L, -1);
-    lua_rawsetp(L, LUA_REGISTRYINDEX, &sharing_warned);
-  }
-  int warned = lua_gettop(L);
-  bool is_first = lua_getfield(L, warned, place) == LUA_TNIL;
-  lua_pushboolean(L, true);
-  lua_setfield(L, warned, place);
-  lua_settop(L, top);
-  return is_first;
 }
 
 bool lph_accepts_state(lph_ctx *ctx, lua_State *L, int idx) {
@@ -55,63 +32,131 @@ bool lph_accepts_state(lph_ctx *ctx, lua_State *L, int idx) {
   return false;
 }
 
-static void begin_state(ph_buf *b, const lph_proc *lp) {
-  ph_buf_reset(b);
-  lph_versioned_begin(b, lp->module->version);
+/* ---- The result of lph_save_pack. If the state shares tables, it is preceded by SHARES and the
+ * record of values/sharing.h. */
+
+enum { SHARES = 0xc1 }; /* begins no packed value */
+
+typedef struct packed_state {
+  ph_key state;
+  ph_key sharing; /* p NULL: there is none */
+} packed_state;
+
+static packed_state split(const uint8_t *p, size_t n) {
+  ph_reader r;
+  const uint8_t *record;
+  size_t len;
+  if (n == 0 || *p != SHARES) return (packed_state){.state = {p, n}};
+  ph_reader_init(&r, p + 1, n - 1);
+  if (ph_r_value(&r, &record, &len)) PH_ASSERT(false);
+  return (packed_state){.state = {r.p, ph_reader_left(&r)}, .sharing = {record, len}};
 }
 
-/* Packs the state into ctx->packed. The next instance gets a copy of a shared table for each place,
- * so a program that relies on the sharing would go wrong only after a restart. */
-static int pack_state(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
-  lph_ctx *ctx = lph_proc_ctx(lp);
-  ph_buf *b = &ctx->packed;
-  char shared[LPH_PATH], name[PH_PROC_TEXT];
-  memcpy(shared, "state", sizeof "state");
-  begin_state(b, lp);
-  if (lp->module->shares_tables) return lph_pack(ctx, L, idx, b, path, path_len);
-  int err = lph_pack_tree(ctx, L, idx, b, shared, sizeof shared);
-  if (err == 0) return 0;
-  bool may_share = err == PH_ENOTSERIAL;
-  begin_state(b, lp);
-  err = lph_pack(ctx, L, idx, b, path, path_len);
-  if (err || !may_share) return err;
-  lp->module->shares_tables = true;
-  if (is_first_warning(L, lp))
-    ph_logf(ctx->env, PH_LOG_WARN,
-            "%s: %s. After a restart or a move each place has a copy of its own",
-            ph_proc_show(ctx->sys, lp->p->pid, name), shared);
-  return pack_state(L, lp, idx, path, path_len); /* a finalizer may have used the buffer */
+static int prepend_sharing(ph_buf *state, const ph_buf *record) {
+  ph_buf both;
+  ph_buf_init(&both, state->env);
+  ph_w_raw(&both, &(uint8_t){SHARES}, 1);
+  ph_w_raw(&both, ph_buf_at(record), ph_buf_size(record));
+  ph_w_raw(&both, ph_buf_at(state), ph_buf_size(state));
+  int err = both.oom ? PH_ENOMEM : 0;
+  ph_buf_swap(state, &both);
+  ph_buf_deinit(&both);
+  return err;
 }
 
-/* The saved bytes of an exactly_once server, if the state still has their contents. A state that
- * was unpacked from them may pack to other bytes, which must not count as a change. */
-static const ph_bytes *unchanged_bytes(lua_State *L, lph_proc *lp, int idx) {
-  if (!lp->has_records || !lp->p->exactly_once) return NULL;
-  const ph_bytes *saved = PH_CONTAINER(lp->foreign, lph_rare, foreign)->saved;
-  if (!saved) return NULL;
+/* ---- Saving */
+
+static const lph_rare *rare_of(const lph_proc *lp) {
+  return lp->foreign ? PH_CONTAINER(lp->foreign, lph_rare, foreign) : NULL;
+}
+
+/* An actor's state is replaced by a tree after each method, so it has no sharing to keep. */
+static bool is_actor(const lph_proc *lp) {
+  return lp->foreign && rare_of(lp)->is_actor;
+}
+
+/* The saved bytes of an exactly_once server, or NULL. */
+static const ph_bytes *saved_bytes(const lph_proc *lp) {
+  return lp->has_records && lp->p->exactly_once ? rare_of(lp)->saved : NULL;
+}
+
+/* True if the state still has the contents of those bytes. A state that was unpacked from them may
+ * pack to other bytes, which must not count as a change. */
+static bool is_unchanged(lua_State *L, lph_proc *lp, int idx) {
+  const ph_bytes *saved = saved_bytes(lp);
+  if (!saved) return false;
   lph_versioned last = lph_versioned_read(saved->data, saved->len);
-  if (last.version != lp->module->version) return NULL;
-  return lph_equals_packed(lph_proc_ctx(lp), L, idx, last.value, last.len) ? saved : NULL;
+  if (last.version != lp->module->version) return false;
+  return lph_equals_packed(lph_proc_ctx(lp), L, idx, last.value, last.len);
+}
+
+static int pack_saved(lph_proc *lp) {
+  ph_buf *b = &lph_proc_ctx(lp)->packed;
+  const ph_bytes *saved = saved_bytes(lp);
+  ph_buf_reset(b);
+  return ph_buf_append(b, saved->data, saved->len);
+}
+
+static int pack_actor(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
+  lph_ctx *ctx = lph_proc_ctx(lp);
+  if (is_unchanged(L, lp, idx)) return pack_saved(lp);
+  ph_buf_reset(&ctx->packed);
+  lph_versioned_begin(&ctx->packed, lp->module->version);
+  int err = lph_pack(ctx, L, idx, &ctx->packed, path, path_len);
+  if (!err) lph_versioned_end(&ctx->packed, lp->module->version);
+  return err;
+}
+
+/* The comparison comes first, because a finalizer may use ctx->packed meanwhile. */
+static int pack_server(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
+  lph_ctx *ctx = lph_proc_ctx(lp);
+  bool has_saved_contents = is_unchanged(L, lp, idx);
+  ph_buf sharing;
+  ph_buf_init(&sharing, ctx->env);
+  ph_buf_reset(&ctx->packed);
+  int err =
+      lph_pack_state(ctx, L, idx, lp->module->version, &ctx->packed, &sharing, path, path_len);
+  if (!err && ph_buf_size(&sharing))
+    err = prepend_sharing(&ctx->packed, &sharing);
+  else if (!err && has_saved_contents)
+    err = pack_saved(lp);
+  ph_buf_deinit(&sharing);
+  return err;
 }
 
 int lph_save_pack(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
-  ph_buf *b = &lph_proc_ctx(lp)->packed;
-  const ph_bytes *saved = unchanged_bytes(L, lp, idx);
-  if (saved) {
-    ph_buf_reset(b);
-    return ph_buf_append(b, saved->data, saved->len);
-  }
-  int err = pack_state(L, lp, idx, path, path_len);
-  if (!err) lph_versioned_end(b, lp->module->version);
-  return !err && b->oom ? PH_ENOMEM : err;
+  return (is_actor(lp) ? pack_actor : pack_server)(L, lp, idx, path, path_len);
 }
 
-int lph_save_packed(lua_State *L, lph_proc *lp, const void *state, size_t n) {
+bool lph_is_saved(const lph_proc *lp, const void *packed, size_t n) {
+  const ph_bytes *saved = rare_of(lp)->saved;
+  packed_state x = split(packed, n);
+  if (!saved || !ph_same(saved->data, saved->len, x.state.p, x.state.n)) return false;
+  if (!x.sharing.p) return !lp->has_sharing;
+  const ph_child *c = ph_child_of(lp->p);
+  ph_key last = ph_child_has_register(c) ? ph_child_record(c, lph_sharing_key()) : (ph_key){0};
+  return ph_same(last.p, last.n, x.sharing.p, x.sharing.n);
+}
+
+static int save_sharing(lph_proc *lp, ph_key record) {
+  if (!record.p && !lp->has_sharing) return 0;
+  lp->has_sharing = record.p != NULL;
+  return ph_hub_record(lp->p, lph_sharing_key(), record);
+}
+
+int lph_save_packed(lua_State *L, lph_proc *lp, const void *packed, size_t n) {
+  packed_state x = split(packed, n);
   int err = lph_timers_save(L, lp);
   if (!err) err = lph_save_subscriptions(lp);
-  if (!err) err = ph_hub_save(lp->p, state, n);
-  if (!err && lp->has_records) lph_once_saved(lp, state, n);
+  if (!err) err = save_sharing(lp, x.sharing);
+  if (!err) err = ph_hub_save(lp->p, x.state.p, x.state.n);
+  if (!err && lp->has_records) lph_once_saved(lp, x.state.p, x.state.n);
   return err;
+}
+
+void lph_take_sharing(lua_State *L, lph_proc *lp, const ph_msg *m) {
+  if (is_actor(lp)) return;
+  if (lph_restore_sharing(lph_proc_ctx(lp), L, (ph_key){m->data, m->len})) lp->has_sharing = true;
 }
 
 int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {

@@ -7,9 +7,15 @@
 /* The value at idx is the state that the next instance begins with; the server's timers go with it.
  * An error is one of lph_pack's: `path` says why. */
 int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) PH_MUST_CHECK;
-/* Its two halves. The first packs the state into ctx->packed. */
+/* Its two halves. The first packs the state into ctx->packed, in a form that only the second and
+ * lph_is_saved read. */
 int lph_save_pack(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) PH_MUST_CHECK;
-int lph_save_packed(lua_State *L, lph_proc *lp, const void *state, size_t n) PH_MUST_CHECK;
+int lph_save_packed(lua_State *L, lph_proc *lp, const void *packed, size_t n) PH_MUST_CHECK;
+/* For lph_proc.has_records: true if saving that would change neither the state nor its sharing. */
+bool lph_is_saved(const lph_proc *lp, const void *packed, size_t n);
+/* The state of this PH_C_ALTER or PH_C_MERGE is on the top. Joins the copies of its shared tables.
+ */
+void lph_take_sharing(lua_State *L, lph_proc *lp, const ph_msg *m);
 /* Makes a durable server save after the messages that it has now. Without memory, its next callback
  * saves. */
 void lph_request_save(ph_proc *p);

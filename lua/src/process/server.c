@@ -491,6 +491,7 @@ static void hand_over_whole(lua_State *L, lph_task *t) {
     t->proc->unsaved = true;
     lph_handover_failed(t->ctx, m->ref, ph_bytes_ref(ph_reason_get(t->ctx->sys, PH_REASON_NOMEM)));
   } else {
+    if (takes) lph_take_sharing(L, t->proc, m);
     if (takes) take_state(L, t, top + 1);
     if (takes) lph_timers_take(L, t->proc, m);
     lph_handed_over(t->proc, m);
@@ -552,6 +553,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     lua_pop(L, 2);
     return -1;
   }
+  if (ph_msg_hands_over(m)) lph_take_sharing(L, t->proc, m);
   if (request && m->by_id && lph_is_envelope(ctx, L, -1) && !lph_take_state_request(ctx, L))
     return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
   if (m->cls != PH_C_CALL) return 2;

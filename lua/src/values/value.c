@@ -247,29 +247,38 @@ int lph_copy(lph_ctx *ctx, lua_State *L, int idx, char *path, size_t path_size) 
 
 /* ---- Packing --------------------------------------------------------------------------------- */
 
-typedef struct table_set { /* most values have few tables, and need no index */
-  const void *first[8];
+/* The tables of a value, numbered from 0 as they first appear. */
+typedef struct table_set {
+  const void *first[8]; /* most values have few tables, and need no index */
   size_t count;
-  ph_index others;
+  ph_index others; /* items: their numbers. ph_hash64 is a bijection, so a hash is an identity */
+  ph_buf *repeats;
 } table_set;
 
-static bool is_same(const void *item, const void *key) {
-  return item == key;
+static bool is_any(const void *item, const void *key) {
+  (void)item, (void)key;
+  return true;
 }
 
-/* Returns false if the set has that table already. Without memory a table is not remembered. */
-static bool table_set_add(table_set *set, const void *table) {
+static int note_repeat(table_set *set, size_t number) {
+  ph_w_uint(set->repeats, set->count);
+  ph_w_uint(set->repeats, number);
+  return set->repeats->oom ? PH_ENOMEM : 1;
+}
+
+/* 0: the table is new. 1: it is a repeat. PH_ENOMEM */
+static int table_set_add(table_set *set, const void *table) {
   size_t room = sizeof set->first / sizeof *set->first;
-  for (size_t i = 0; i < set->count; i++)
-    if (set->first[i] == table) return false;
+  for (size_t i = 0; i < set->count && i < room; i++)
+    if (set->first[i] == table) return note_repeat(set, i);
   if (set->count < room) {
     set->first[set->count++] = table;
-    return true;
+    return 0;
   }
   uint64_t hash = ph_hash64((uintptr_t)table);
-  if (ph_index_find(&set->others, hash, is_same, table)) return false;
-  (void)!ph_index_put(&set->others, hash, (void *)(uintptr_t)table);
-  return true;
+  const void *known = ph_index_find(&set->others, hash, is_any, NULL);
+  if (known) return note_repeat(set, (uintptr_t)known);
+  return ph_index_put(&set->others, hash, (void *)(uintptr_t)set->count++);
 }
 
 typedef struct packer {
@@ -277,7 +286,7 @@ typedef struct packer {
   lua_State *L;
   ph_buf *out;
   size_t limit;    /* of out->len */
-  table_set *seen; /* NULL: a table may appear in several places */
+  table_set *seen; /* NULL: repeats are not noted */
 } packer;
 
 static inline int pack_value(packer *pk, int idx, int type, int depth);
@@ -388,13 +397,24 @@ static int pack_object(packer *pk, int idx, int kind, int depth) {
   return rc;
 }
 
+static int pack_table(packer *pk, int idx, int depth);
+
+/* The tables inside a repeat belong to it, and are not noted again. */
+static int pack_repeat(packer *pk, int idx, int depth) {
+  table_set *seen = pk->seen;
+  pk->seen = NULL;
+  int rc = pack_table(pk, idx, depth);
+  pk->seen = seen;
+  return rc;
+}
+
 static __attribute__((noinline)) int pack_table(packer *pk, int idx, int depth) {
   if (depth > PH_MAX_DEPTH) return refuse(pk->ctx, PH_ENOTSERIAL, too_deep);
   if (!lua_checkstack(pk->L, 8)) return PH_ENOMEM;
   int kind = lph_table_kind(pk->ctx, pk->L, idx);
   if (kind < 0) return refuse(pk->ctx, PH_ENOTSERIAL, has_meta);
-  if (pk->seen && !table_set_add(pk->seen, lua_topointer(pk->L, idx)))
-    return refuse(pk->ctx, PH_ENOTSERIAL, "a table that is also in another place");
+  int found = pk->seen ? table_set_add(pk->seen, lua_topointer(pk->L, idx)) : 0;
+  if (found) return found < 0 ? found : pack_repeat(pk, idx, depth);
   bool is_decoded = kind == LPH_KIND_JSON_DECODED;
   if (kind == LPH_KIND_PLAIN || is_decoded) return pack_plain(pk, idx, is_decoded, depth + 1);
   return pack_object(pk, idx, kind, depth + 1);
@@ -462,8 +482,9 @@ int lph_pack_envelope(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *pa
   return pack(ctx, L, idx, out, ctx->max_message + ENVELOPE, NULL, path, path_size);
 }
 
-int lph_pack_tree(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path, size_t path_size) {
-  table_set seen = {0};
+int lph_pack_with_repeats(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, ph_buf *repeats,
+                          char *path, size_t path_size) {
+  table_set seen = {.repeats = repeats};
   ph_index_init(&seen.others, ctx->env);
   int rc = pack(ctx, L, idx, out, ctx->max_message, &seen, path, path_size);
   ph_index_deinit(&seen.others);

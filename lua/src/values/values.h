@@ -14,9 +14,10 @@ enum { LPH_MAP32 = 0xdf, LPH_MAX_DECODED_PAIRS = UINT16_MAX };
 
 /* pushes a reason and unrefs it, also when that raises [-0, +1] */
 void lph_take_reason(lph_ctx *ctx, lua_State *L, ph_bytes *reason);
-/* As lph_pack, but a table that appears in two places is PH_ENOTSERIAL, too. */
-int lph_pack_tree(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
-                  size_t path_size) PH_MUST_CHECK;
+/* As lph_pack. Each further place of a table appends two packed integers to `repeats`: how many
+ * different tables come before that place, and the number of the table among those, from 0. */
+int lph_pack_with_repeats(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, ph_buf *repeats,
+                          char *path, size_t path_size) PH_MUST_CHECK;
 /* Like lph_pack, with room for phub's own fields around a value of max_message bytes. */
 int lph_pack_envelope(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
                       size_t path_size) PH_MUST_CHECK;
