@@ -44,7 +44,7 @@ describe("phub serve", function()
   it("runs one cluster with -n, also after a stop, and under another name", function()
     local first, count = gateway.name(), 0
     for _, name in ipairs { first, first, gateway.name() } do
-      local args = { "serve", file, "-n", "3", "--http", "0", "--name", name }
+      local args = { "serve", file, "-n", "3", "--http", "0", "--name", name, "--storage", file .. ".data" }
       local process = gateway.phub(args, { env = { PHUB_GATEWAY_SECRET = gateway.SECRET } })
       for _, node in ipairs { next_node(process), next_node(process), next_node(process) } do
         assert.equal(401, (node:post "/counter/demo/add"))
@@ -334,6 +334,30 @@ describe("phub serve", function()
       assert.same({ code = case[1] }, process:wait(gateway.MS), process.errors)
       assert.matches("phub: " .. case[2], process.errors)
       assert.is_nil(process.errors:find "hunter2")
+    end
+  end)
+
+  it("with a secret, creates no storage beside the file, but uses one that is there", function()
+    local function serve(secret, ...)
+      return gateway.phub({ "serve", file, "--name", gateway.name(), "--http", "0", ... },
+        { env = { PHUB_GATEWAY_SECRET = secret } })
+    end
+    local function count(process)
+      local port = process:expect("^Serving .*:(%d+)$", gateway.MS)
+      local n = add(gateway.at(port, gateway.SECRET))
+      process:signal "term"
+      process:wait(gateway.MS)
+      return n
+    end
+    for _, nodes in ipairs { {}, { "-n", "1" } } do
+      file = ("%s/app%d.lua"):format(folder, #nodes)
+      folders.write(file, COUNTER)
+      local refused = serve(gateway.SECRET, table.unpack(nodes))
+      assert.same({ code = 2 }, refused:wait(gateway.MS))
+      assert.matches("needs %-%-storage", refused.errors)
+      assert.is_nil(uv.fs_stat(file .. ".data"))
+      assert.equal(1, count(serve(gateway.SECRET, "--dev", table.unpack(nodes))))
+      assert.equal(2, count(serve(gateway.SECRET, table.unpack(nodes))))
     end
   end)
 

@@ -78,10 +78,34 @@ describe("phub serve with zones", function()
     hosts:increment(2)
   end)
 
-  it("warns of -n and --join without a zone", function()
+  it("refuses -n and --join without a zone", function()
     local hosts <close> = Hosts.new()
     hosts:start(1, OPTIONS)
-    hosts[1].process:expect_error("warning: without %-%-zone", hosts.MS)
+    assert.same({ code = 2 }, hosts[1].process:wait(hosts.MS))
+    assert.matches("-n and --join need --zone", hosts[1].process.errors, 1, true)
+  end)
+
+  it("refuses a directory under phub run -n and --join without a zone", function()
+    finally(folders.remove)
+    local folder = folders.new()
+    folders.write(folder .. "/app.lua", [[
+      local phub = require "phub"
+      local storage = ... .. "/" .. os.getenv "PHUB_NODE_NUMBER"
+      assert(phub.start_link { hub_id = "plain" })
+      local hub, err = phub.start_link { hub_id = "stored", storage = storage }
+      io.stdout:write("result: ", hub and "started" or err.message, "\n"):flush() ]])
+    local function result(...)
+      local args = { "run", folder .. "/app.lua", folders.new(), "-n", "2", "--name", gateway.name(), ... }
+      local process = gateway.phub(args, { env = { PHUB_ZONE = false } })
+      local line = process:expect("^result: (.*)", gateway.MS)
+      process:signal "term"
+      process:wait(gateway.MS)
+      return line
+    end
+    local other = gateway.name() .. "@127.0.0.1"
+    assert.matches("-n and --join need --zone", result("--join", other), 1, true)
+    assert.equal("started", result("--join", other, "--zone", "z1"))
+    assert.equal("started", result())
   end)
 
   it("shares a port only with --reuse-port", function()

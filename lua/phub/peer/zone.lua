@@ -7,7 +7,11 @@ local core = require "phub.core"
 
 local zone = {
   name = nil, ---@type string?
+  is_missing = false, -- this node is one of several on its host, joins other hosts, and has no zone
 }
+
+zone.MISSING = "with directories, -n and --join need --zone, such as this host's address. Otherwise both copies of " ..
+  "a state may be on this host, and would be lost with it"
 
 local SIGNAL_MS = 300     -- signals that are sent together arrive within this time
 local ANSWER_MS = 1000

@@ -53,6 +53,7 @@ local function run_one(given, program)
   local secrets, problem = settings.read()
   if not secrets then return command.misused(problem) end
   local shares_log = os.getenv "PHUB_NODE_NUMBER" ~= nil
+  require "phub.peer.zone".is_missing = os.getenv "PHUB_LACKS_ZONE" == "1"
   if shares_log then require "phub.core".log_sign(name_of(given)) end
   local ok, err = require "phub".node.start {
     name = name_of(given), listen = given.listen, advertise = given.advertise, join = given.join,
@@ -145,6 +146,15 @@ local function find_obstacle(given, count, launcher)
   return require "phub.command.run.obstacles".find(directories, addresses)
 end
 
+--- True if the nodes of -n join other hosts, and nothing says that they fail together.
+---@param given table
+---@return boolean
+local function lacks_zone(given)
+  if (tonumber(given.n) or 1) <= 1 or not given.join then return false end
+  local zone, err = require "phub.internal.node_options".read_zone(given.zone)
+  return not zone and not err
+end
+
 local function run_several(given, count, launcher)
   local phub = require "phub"
   local lack = lacks_ports(given, count)
@@ -159,6 +169,7 @@ local function run_several(given, count, launcher)
   for i = 1, count do names[i] = ("%s%d%s"):format(short, i, host) end
   local env = require "phub.internal.secrets".variables()
   env.NOTIFY_SOCKET = require "phub.inspect.systemd".collect(names)
+  env.PHUB_LACKS_ZONE = lacks_zone(given) and "1" or nil -- only the program knows whether it has directories
   for i = 1, count do
     local problem
     specs[i], problem = spec_of(given, i, names, env, launcher)
@@ -196,6 +207,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     n = { value = "COUNT", help = "the number of nodes to run, typically one per core" },
   },
   this_program = this_program,
+  lacks_zone = lacks_zone,
   run = function(given, launcher)
     launcher = launcher or RUN
     local count = math.tointeger(tonumber(given.n or 1))

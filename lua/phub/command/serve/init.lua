@@ -163,6 +163,7 @@ end
 local function complete(given)
   given.http = (given.http or "8080"):gsub("^:?(%d+)$", "127.0.0.1:%1")
   given.reload = given.reload or given.dev
+  given.has_default_storage = given.storage == nil
   given.storage = given.storage or given[1] .. ".data"
   given[HEARTBEAT] = given[HEARTBEAT] or "2000"
   if given[REUSE] and given.http:find ":0+$" then return "--reuse-port needs a port other than 0 in --http" end
@@ -193,11 +194,14 @@ end
 ---@return string
 local function subdirectory(storage, index) return ("%s/node%d"):format(storage, index) end
 
+---@param directory string
+---@return boolean
+local function is_used(directory) return require "phub.core".real_path(directory .. "/hub.db") ~= nil end
+
 -- Adding or leaving out -n must not start an empty cluster beside the saved states.
 ---@param given table
 ---@return string? problem
 local function check_storage(given)
-  local function is_used(directory) return require "phub.core".real_path(directory .. "/hub.db") end
   local storage, count = given.storage, 0
   if given.n then
     return is_used(storage) and ("%s belongs to a single node: choose another --storage, or move its files to %s")
@@ -207,23 +211,28 @@ local function check_storage(given)
   if count > 0 then return ("%s was used with -n: add -n %d, or choose another --storage"):format(storage, count) end
 end
 
+-- The default storage lies beside the program, so each new release or container would begin empty.
 ---@param given table
----@return boolean
-local function lacks_zone(given)
-  local shares_host = (tonumber(given.n) or 1) > 1
-  if not shares_host or not given.join or is_database(given.storage) then return false end
-  local zone, err = require "phub.internal.node_options".read_zone(given.zone)
-  return not zone and not err
+---@return string? problem
+local function check_default_storage(given)
+  if not given.has_default_storage or given.dev then return end
+  if is_used(given.storage) or is_used(subdirectory(given.storage, 1)) then return end
+  if not require "phub.gateway.settings".read_secret() then return end
+  return ("a node with a secret needs --storage, a directory that outlives deploys or a PostgreSQL URL, because %s " ..
+    "has no data yet. For development, add --dev"):format(given.storage)
+end
+
+---@param given table
+---@return string? problem
+local function check_zone(given)
+  if run.lacks_zone(given) and not is_database(given.storage) then return require "phub.peer.zone".MISSING end
 end
 
 ---@param given table
 ---@return integer?
 local function serve(given)
-  local problem = complete(given) or check_storage(given)
+  local problem = complete(given) or check_storage(given) or check_default_storage(given) or check_zone(given)
   if problem then return command.misused(problem) end
-  if lacks_zone(given) then
-    out.complain "warning: without --zone, both copies of a state may be on this host, and would be lost with it"
-  end
   if not given.n then -- this OS process becomes the node
     require "phub.core".raise_files_limit()
     require "phub.hub.readiness".begin_loading()
@@ -245,7 +254,7 @@ end
 
 local options = {
   http = { value = "ADDRESS", help = "the gateway's address (default: 127.0.0.1:8080)" },
-  storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default: FILE.data)" },
+  storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default, for development: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
   spa = { help = "serve the index.html of --static for unknown paths, for a single-page application" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
@@ -270,7 +279,8 @@ Starts a node as phub run does, runs FILE, and then starts its actors and a gate
   phub serve auction.lua --static public --dev
 Without PHUB_GATEWAY_SECRET (at least 32 bytes), the gateway is for development, and serves only local requests.
 PHUB_GATEWAY_SECRET_FILE may name a file with it. PHUB_GATEWAY_SECRET_2 and PHUB_COOKIE_2 are accepted too.
-With -n, the nodes use consecutive ports, and each has a subdirectory of the storage. With --join, add --zone.]],
+With a secret and without --dev, a new storage needs --storage.
+With -n, the nodes use consecutive ports, and each has a subdirectory of the storage. With --join, they need --zone.]],
   arguments = run.arguments,
   least = run.least,
   most = run.most,
