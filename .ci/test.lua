@@ -55,12 +55,14 @@ local JOBS = math.tointeger(tonumber(os.getenv("JOBS")))
 local WRAPPER = capture("pwd") .. "/.ci/valgrind"
 
 -- Environment of a program under test, as `env` arguments.
-local function environment(logdir, is_spec, mark)
+local function environment(logdir, source, is_spec, mark)
   local vars = { "PHUB_TEST_RUN=" .. mark, "CMOCKA_MESSAGE_OUTPUT=TAP", "SPEC_SLOWER=" .. SLOWER }
   local function add(name, value)
     vars[#vars + 1] = name .. "=" .. value
   end
   add("PHUB_FIRST_SEED", SEED) -- for every testing.seeds
+  -- Most tests keep saved states in memory on purpose. The manual and the examples have to run as they do for a user.
+  add("PHUB_IN_MEMORY", source:find "^spec/manual/" and "" or "1")
   -- Nodes find each other by name in this folder, and the command phub dials all that it finds there.
   local runtime_dir = ("%s/run.%s"):format(logdir, mark)
   assert(os.execute("mkdir -m 700 " .. quote(runtime_dir)))
@@ -171,7 +173,7 @@ local function new_job(file, logdir, serial)
   job.alone = text:find("\n[-/][-*] alone: ") ~= nil
   job.mark = logdir:match("[^/]+$") .. "." .. serial -- several may run at once on a machine
   job.log = logdir .. "/" .. source:gsub("/", "_") .. ".log"
-  job.command = command_of(file, job.seconds, environment(logdir, is_spec, job.mark))
+  job.command = command_of(file, job.seconds, environment(logdir, source, is_spec, job.mark))
     .. " </dev/null >" .. quote(job.log) .. " 2>&1"
   return job
 end

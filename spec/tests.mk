@@ -114,6 +114,10 @@ $(B)/longjmp.so: .ci/longjmp.c $(B)/flags
 RUN_TESTS = $(IN_TREE) PRELOAD='$(addprefix $(CURDIR)/,$(SHIM))' VALGRIND='$(VALGRIND)' CC='$(CC)' SAN='$(SAN)' \
   LUA='$(LUA)' $(LUA) .ci/test.lua $(B)/log
 
+# These keep saved states in memory on purpose, also on nodes of a release that lacks `storage = false`.
+bench instructions instructions-http instructions-baseline: export PHUB_IN_MEMORY = 1
+run-upgrade/%: export PHUB_IN_MEMORY = 1
+
 # The files that run by default. .ci/select lists the parts.
 PART := $(if $(VALGRIND),valgrind,$(or $(SAN),$(call needed_by,test-all,usual),quick))
 SELECTED := $(shell .ci/select $(PART) $(TEST_SRC) $(SPECS))

@@ -23,6 +23,10 @@ void ph_hub_start_has_polled(ph_hub *h, uint64_t token);
 int ph_child_put_record(ph_child *c, ph_key key, ph_key value) PH_MUST_CHECK;
 
 bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len);
+/* True if a child on any node has opened its saved state, or this node lists a durable static one.
+ */
+bool ph_hub_has_savers(const ph_hub *h);
+ph_hub *ph_child_hub(const ph_child *c);
 
 /* When a timer wakes the child that sleeps on this node, in ms of the wall clock. 0: none does. */
 uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len);

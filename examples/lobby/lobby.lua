@@ -77,7 +77,7 @@ end
 phub.run(function()
   local name, port = arg[1], arg[2]
   assert(phub.node.start { name = name .. "@127.0.0.1", join = { "one@127.0.0.1", "two@127.0.0.1" } })
-  local hub = assert(phub.start_link { hub_id = "lobbies" })
+  local hub = assert(phub.start_link { hub_id = "lobbies", storage = false })
   local file <close> = assert(io.open(folder .. "lobby.html"))
   local page = file:read "a"
   local server = assert(http_server.listen {

@@ -127,6 +127,7 @@ describe("doc/hubs/hub_tutorial.md", function()
     local file <close> = assert(io.open(dir .. "/watch.lua", "w"))
     file:write(WATCH)
     env = { LUA_INIT = "@" .. dir .. "/watch.lua", XDG_RUNTIME_DIR = dir } -- other specs have nodes of the same names
+    env.PHUB_IN_MEMORY = false
     local free = free_ports(2)
     ports = { ["8001"] = free[1], ["8002"] = free[2] }
     servers, players, points, home = {}, {}, {}, nil

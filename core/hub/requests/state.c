@@ -10,6 +10,17 @@ bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len) {
   return r && r->live && r->live->spec->durable;
 }
 
+bool ph_hub_has_savers(const ph_hub *h) {
+  if (h->statics.durable) return true;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    if (reg->row->live && ph__has_claims(reg->row)) return true;
+  return false;
+}
+
+ph_hub *ph_child_hub(const ph_child *c) {
+  return c->hub;
+}
+
 uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len) {
   const ph_row *r = ph_hub_find(h, id, len);
   if (!r || !r->child || r->child->state != PH_CH_ASLEEP) return 0;

@@ -54,6 +54,8 @@ end
 ---@return boolean
 function readiness.is_starting() return core.now() - started_at < STARTUP_MS end
 
+readiness.NO_STORAGE = "has children that save, but neither a storage nor storage = false"
+
 local OBSTACLES = {
   joins = "has not met the other nodes yet",
   repairs = "has states with only one copy, which are being repaired",
@@ -97,7 +99,7 @@ function readiness.obstacle()
   local obstacle = readiness.refused_copy() or readiness.of_node()
   if obstacle then return obstacle end
   for _, hub in ipairs(core.hubs()) do
-    obstacle = readiness.of_hub(hub)
+    obstacle = core.hub_lacks_storage(hub) and readiness.NO_STORAGE or readiness.of_hub(hub)
     if obstacle then return ("hub %s %s"):format(hub.hub_id, obstacle) end
   end
 end

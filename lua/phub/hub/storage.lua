@@ -36,7 +36,7 @@ local is_folder_or_table = schema.either(is_path, schema.table)
 
 ---@type phub.schema.rule
 function storage.rule(value)
-  if not storage.is_url(value) then return is_folder_or_table(value) end
+  if value ~= false and not storage.is_url(value) then return is_folder_or_table(value) end
 end
 
 local function configure_database(checked, given)
@@ -55,12 +55,12 @@ end
 
 --- Completes a hub's configuration for the core.
 ---@param checked table
----@param given? string|phub.storage
+---@param given? string|phub.storage|false
 ---@return nil
 ---@return phub.error?
 function storage.configure(checked, given)
   readiness.note_directory(checked.hub_id, nil)
-  if given == nil then return end
+  if not given then return end
   local path_key = type(given) == "string" and "storage" or "storage.path"
   if type(given) == "string" then given = { [storage.is_url(given) and "postgresql" or "path"] = given } end
   if given.postgresql ~= nil then return configure_database(checked, given) end

@@ -181,6 +181,14 @@ return {
     end,
   },
   {
+    name = "no_storage", severity = "critical", only_asked_node = true,
+    advice = "Restart the node with the option `storage`. To keep states only in memory, restart it with " ..
+      "`storage = false`, or with PHUB_IN_MEMORY=1.",
+    find = function(facts, report)
+      if core.hub_lacks_storage(facts.hub) then report { text = readiness.NO_STORAGE } end
+    end,
+  },
+  {
     name = "founding", severity = "critical",
     advice = "Start the other nodes, and check `join` and the cluster size. Only the first start needs all nodes.",
     find = function(facts, report)

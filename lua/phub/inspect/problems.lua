@@ -124,6 +124,7 @@ local function merge(merged, problem)
   if known and known.nodes then
     table.insert(known.nodes, problem.nodes[1])
     table.sort(known.nodes)
+    known.allows_stop = known.allows_stop and problem.allows_stop -- the asked node's may differ
   elseif not known or known.count < problem.count then
     merged[key] = problem
   end

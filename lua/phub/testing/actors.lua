@@ -58,7 +58,7 @@ local function serve(file, names, options, folder)
   for _, name in ipairs(names) do module = module or package.loaded[name] end
   module = module or dofile(file) or true
   for _, name in ipairs(names) do package.loaded[name] = module end
-  options.storage = options.storage or folder
+  options.storage = folder or options.storage
   actor.start(options)
 end
 

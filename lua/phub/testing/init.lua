@@ -89,7 +89,7 @@ local CHECKS = {
 local function read_backup(options)
   if options.real then return nil, "real nodes would repeat the requests of production: leave out real" end
   if not options.actors then return nil, "the option actors is missing" end
-  if type(options.actors) == "table" and options.actors.storage then
+  if type(options.actors) == "table" and options.actors.storage ~= nil then
     return nil, "a backup of either storage is restored into directories: leave out storage"
   end
   local backup, problem = require "phub.backup.format.file".read(options.from)

@@ -31,6 +31,7 @@ function Processes:begin(i)
   local node = { requests = assert(io.open(requests, "r+")) } -- so it can be written to without a reader
   node.answers = assert(io.popen(table.concat({
     "exec env", UNSET_VERSIONED_PATHS,
+    "PHUB_IN_MEMORY=1", -- as on simulated nodes, a test needs no storage
     "PHUB_LOG=debug LUA_PATH=" .. shell_word(package.path), "LUA_CPATH=" .. shell_word(package.cpath),
     "XDG_RUNTIME_DIR=" .. shell_word(self.folder), shell_word(self.lua), "-e", shell_word(MAIN),
     "<", shell_word(requests), "3>&1 >&2 2>>", shell_word(requests .. ".log"),

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "hubs/hubs.h"
+#include "hubs/in_memory.h"
 #include "proc/supervisor.h"
 #include "process/sleep.h"
 #include "storage/backup.h"
@@ -64,6 +65,9 @@ static lph_hub *new_object(lua_State *L, lph_ctx *ctx, ph_hub_config *c, int con
   hub->id[hub->id_len] = '\0';
   luaL_setmetatable(L, LPH_HUB);
   lph_own_read(L, config, hub, c->own);
+  lua_getfield(L, config, "needs_storage");
+  hub->needs_storage = lua_toboolean(L, -1);
+  lua_pop(L, 1);
   if (lua_getfield(L, config, "hooks") == LUA_TTABLE)
     hub->hooks = lph_slot_new(ctx, L);
   else
@@ -306,6 +310,7 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_snapshot_functions);
   lph_setfuncs(ctx, L, lph_entries_functions);
   lph_setfuncs(ctx, L, lph_save_functions);
+  lph_setfuncs(ctx, L, lph_in_memory_functions);
   lph_setfuncs(ctx, L, lph_hook_functions);
   lph_setfuncs(ctx, L, lph_history_functions);
   lph_setfuncs(ctx, L, lph_ring_functions);

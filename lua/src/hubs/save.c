@@ -1,6 +1,7 @@
 /* process.save and process.saved: children that save their state themselves. */
 #include "hub/state.h"
 #include "hubs/hubs.h"
+#include "hubs/in_memory.h"
 #include "process/lsched.h"
 #include "values/sharing.h"
 #include "values/versioned.h"
@@ -74,11 +75,19 @@ static int is_saved(lua_State *L, int status, lua_KContext k) {
   return 1;
 }
 
+/* True if this value would make the child a saving one, and its hub takes no new ones. */
+static bool is_refused_saver(const ph_child *c, const ph_bytes *state) {
+  return !state && !ph_child_is_durable(c) && lph_refuses_savers(ph_hub_user(ph_child_hub(c)));
+}
+
 static int save_value(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *state) {
   lph_ctx *ctx = t->ctx;
   ph_buf *b = &ctx->packed;
   char path[LPH_PATH] = "value";
-  (void)state;
+  if (is_refused_saver(c, state)) {
+    lph_wait_drop(t);
+    return lph_refuse_saver(L);
+  }
   if (ph_child_is_durable(c) && ctx->cur->proc && ctx->cur->proc->module) {
     lph_wait_drop(t);
     return lph_error(L, PH_EINVAL,

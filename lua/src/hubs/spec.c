@@ -1,6 +1,8 @@
 #include <string.h>
 
+#include "hub/state.h"
 #include "hubs/hubs.h"
+#include "hubs/in_memory.h"
 #include "hubs/once.h"
 #include "values/values.h"
 
@@ -361,6 +363,10 @@ int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph
   if (spec->exactly_once && !lph_once_is_possible(hub->ctx, hub->h)) {
     ph_spec_unref(specs, spec);
     return lph_refuse(L, PH_EINCOMPATIBLE, "exactly_once", lph_once_impossible);
+  }
+  if (spec->durable && lph_refuses_savers(hub) && !ph_hub_is_durable(hub->h, id, id_len)) {
+    ph_spec_unref(specs, spec);
+    return lph_refuse_saver(L);
   }
   int err = list ? ph_statics_add(list, id, id_len, spec, metadata) : 0;
   if (!err) err = ph_op_add(op, id, id_len, spec, metadata);

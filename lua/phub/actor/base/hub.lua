@@ -1,7 +1,10 @@
 -- Starts the hub of actors.
 local config = require "phub.hub.config"
 local core = require "phub.core"
+local demands = require "phub.hub.demands"
+local in_memory = require "phub.hub.in_memory"
 local mistakes = require "phub.actor.base.mistakes"
+local node_options = require "phub.internal.node_options"
 local phub = require "phub"
 local registry = require "phub.actor.base.registry"
 local schema = require "phub.internal.schema"
@@ -11,7 +14,7 @@ local hub = { has_started = false, is_traced = false }
 
 ---@class phub.actor.start_options : phub.config
 ---@field hub_id? "actors"
----@field cluster_size? integer  how many nodes run actors; default 1
+---@field cluster_size? integer  how many nodes run actors; default 1, but required with `join` and a directory
 
 local RULES = { cluster_size = schema.integer(1, 1000), hub_id = schema.one_of(registry.HUB) }
 for name in next, config.rules do
@@ -33,10 +36,28 @@ local function configure(options)
   return settings
 end
 
+local NEEDS_SIZE = "a node with join and a directory needs the number of nodes that run actors, such as " ..
+  "cluster_size = 3. Otherwise a node with a new disk could found a second cluster"
+
+---@param options phub.actor.start_options
+---@return phub.hub.demand
+local function demand_of(options)
+  local needs_storage = in_memory.needs_storage(options)
+  local has_directory = options.storage and not is_database(options.storage)
+  local needs_size = has_directory and not options.cluster_size and not options.founding_size
+  return function(node)
+    if needs_storage then return select(2, core.refuse_saver()) end
+    if needs_size and node.join[1] then return select(2, core.refuse("invalid_config", "cluster_size", NEEDS_SIZE)) end
+  end
+end
+
 ---@param options phub.actor.start_options
 ---@return phub.hub
 function hub.start(options)
   mistakes.check_options("actor.start", options, RULES)
+  local demand = demand_of(options)
+  local unmet = core.node_started() and demand(node_options.in_force)
+  if unmet then mistakes.raise("actor.start: %s", unmet.message) end
   local started, err = phub.start_link(configure(options))
   if not started then
     if err and err.code == "invalid_config" then mistakes.raise("actor.start: %s", err.message) end
@@ -49,9 +70,7 @@ function hub.start(options)
   end
   hub.has_started = true
   for _, def in ipairs(registry.all()) do core.hub_declare_type(started, def.name, def.state_version) end
-  if options.storage == nil and options.runs_children ~= false and core.node_started() then
-    core.log("warn", "actor.start has no storage, so the actors' states are kept only in memory")
-  end
+  demands.add(started, demand)
   return started
 end
 

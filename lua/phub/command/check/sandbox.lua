@@ -27,7 +27,7 @@ local function refuse() refusals.raise(sandbox.NO_REQUESTS) end
 local function cut_off()
   package.loaded["phub.sql.postgres"] = { new = function() return { session = refuse } end }
   rawset(phub.node, "start", do_nothing)
-  rawset(phub, "start_link", function(config) return sandbox.start_hub { hub_id = config.hub_id } end)
+  rawset(phub, "start_link", function(config) return sandbox.start_hub { hub_id = config.hub_id, storage = false } end)
   rawset(transport, "send", refuse)
   phub.log_to(do_nothing)
   rawset(phub, "log_to", do_nothing)

@@ -1,0 +1,32 @@
+#include "hubs/in_memory.h"
+
+#include "context/context.h"
+#include "hub/state.h"
+
+/* A hub may start before its node does. */
+bool lph_refuses_savers(const lph_hub *hub) {
+  return hub->needs_storage && ph_rt_started(hub->ctx->rt);
+}
+
+int lph_refuse_saver(lua_State *L) {
+  return lph_refuse(L, PH_ECONFIG, "storage",
+                    "saved states would be lost with the last node. Give the hub the option "
+                    "storage, a directory or a PostgreSQL URL. To keep states only in memory, set "
+                    "storage = false, or PHUB_IN_MEMORY=1 in the environment");
+}
+
+/* refuse_saver() -> nil, err */
+static int refuse_saver(lua_State *L) {
+  lph_get(L);
+  return lph_refuse_saver(L);
+}
+
+/* hub_lacks_storage(hub) -> true if the hub has saving children, and needs a storage for them */
+static int hub_lacks_storage(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushboolean(L, hub && hub->needs_storage && ph_hub_has_savers(hub->h));
+  return 1;
+}
+
+const luaL_Reg lph_in_memory_functions[] = {
+    {"refuse_saver", refuse_saver}, {"hub_lacks_storage", hub_lacks_storage}, {NULL, NULL}};
