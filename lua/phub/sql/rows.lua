@@ -28,7 +28,11 @@ end
 
 ---@param text string
 ---@return string
-function rows.as_bytes(text) return text:find "^\\x" and core.hex_decode(text:sub(3)) or error("not in hex", 0) end
+function rows.as_bytes(text)
+  local bytes = text:find "^\\x" and core.hex_decode(text:sub(3))
+  if not bytes then error("not in hex", 0) end
+  return bytes
+end
 
 local function seconds_of(clock)
   local hours, minutes, seconds = (clock .. ":0:0"):match "(%d+):(%d+):(%d+)"
