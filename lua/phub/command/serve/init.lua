@@ -204,7 +204,8 @@ local function is_used(directory) return require "phub.core".real_path(directory
 local function check_storage(given)
   local storage, count = given.storage, 0
   if given.n then
-    return is_used(storage) and ("%s belongs to a single node: choose another --storage, or move its files to %s")
+    if not is_used(storage) then return end
+    return ("%s belongs to a single node: choose another --storage, or move its files to %s")
       :format(storage, subdirectory(storage, 1))
   end
   while is_used(subdirectory(storage, count + 1)) do count = count + 1 end
