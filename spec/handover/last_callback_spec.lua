@@ -3,14 +3,23 @@ local phub = require "phub"
 local testing = require "phub.testing"
 
 local function setup(options)
+  local quorum = options.quorum or (options.exactly_once and not options.storage and { quorum_size = 2 })
   local till = {}
   function till.start() return phub.gen_server.start_link(till) end
-  function till.init() return { payments = 0 } end
+  function till.init()
+    phub.process.trap_exit(options.traps == true)
+    return { payments = options.saves and phub.process.saved() or 0 }
+  end
   function till.handle_call(state, ms)
     if ms == "count" then return state.payments end
     local _ <close> = setmetatable({}, { __close = function() till.ended_at = phub.process.now() end })
-    phub.process.sleep(ms)
+    if options.exactly_once then -- A sleep would begin a journal.
+      phub.process.receive(function() return false end, ms)
+    else
+      phub.process.sleep(ms)
+    end
     state.payments = state.payments + 1
+    if options.saves then assert(phub.process.save(state.payments)) end
     return phub.node.self()
   end
   till.handle_cast = function(state, ms) till.handle_call(state, ms) end
@@ -18,8 +27,9 @@ local function setup(options)
   assert(phub.start_link {
     hub_id = "h",
     storage = options.storage,
+    migration_strategy = options.hot and phub.strategy.migration.hot_swap {} or nil,
     dsup_shutdown_timeout = options.stop_ms,
-    partition_tolerance_strategy = options.quorum and phub.strategy.partition_tolerance.static_quorum(options.quorum),
+    partition_tolerance_strategy = quorum and phub.strategy.partition_tolerance.static_quorum(quorum) or nil,
   })
 end
 
@@ -30,7 +40,8 @@ Scene.__index = Scene
 local function begin(ms, options)
   local cluster = testing.cluster { nodes = 3, delays = { network = 1 }, setup = function() setup(options) end }
   cluster[1]:run(function()
-    local spec = { id = "t", start = { "till", "start" }, durable = true, shutdown = options.shutdown or "infinity" }
+    local spec = { id = "t", start = { "till", "start" }, durable = not options.saves, shutdown = options.shutdown,
+      exactly_once = options.exactly_once }
     assert(phub.call("h", spec, "count", 20000))
     assert(phub.migrate_child("h", "t", phub.node.self()))
   end)
@@ -58,30 +69,54 @@ end
 
 function Scene:leave() self.cluster[1]:run(function() phub.process.spawn(phub.node.stop) end) end
 
+function Scene:drain(timeout)
+  return self.cluster[1]:run(function() return (phub.drain("h", { timeout = timeout })) end)
+end
+
+function Scene:holder() return self.cluster[3]:run(function() return phub.get_pid("h", "t").node end) end
+
 --- The replies to the two calls, the number of payments, and the whole seconds for which the first callback went on.
 function Scene:outcome()
-  self.cluster:sleep(20000)
+  self.cluster:sleep(60000)
   local replies = self.cluster[2]:run(function() return package.loaded.till.replies end)
   local payments = self.cluster[2]:run(function() return (phub.call("h", "t", "count")) end)
   local ended_at = self.cluster[1]:run(function() return package.loaded.till.ended_at end)
   return { first = replies[1], second = replies[2], payments = payments, seconds = (ended_at - self.began) // 1000 }
 end
 
+local KINDS = {
+  ["by default"] = {},
+  ["that traps exits"] = { traps = true },
+  ["with exactly_once and no journal"] = { exactly_once = true },
+  ["that uses process.save"] = { saves = true },
+  ["that uses process.save under hot_swap"] = { saves = true, hot = true },
+}
+
 for name, storage in pairs { ["in memory"] = false, ["with PostgreSQL"] = "postgresql://test" } do
   describe("a durable server " .. name, function()
-    it("ends its callback before it moves, and leaves the next message to the new instance", function()
-      local scene <close> = begin(8500, { storage = storage or nil })
-      scene:migrate()
-      local expected = { first = scene.cluster[1].name, second = scene.cluster[2].name, payments = 2, seconds = 8 }
-      assert.same(expected, scene:outcome())
-    end)
+    for kind, options in pairs(KINDS) do
+      local function with(more)
+        more.storage = storage or nil
+        for key, value in pairs(options) do more[key] = value end
+        return more
+      end
 
-    it("ends its callback before its node leaves", function()
-      local scene <close> = begin(8500, { storage = storage or nil })
-      scene:leave()
-      local outcome = scene:outcome()
-      assert.same({ scene.cluster[1].name, 2 }, { outcome.first, outcome.payments })
-    end)
+      it(kind .. " ends its callback before it moves, and leaves the next message to the new instance", function()
+        local scene <close> = begin(40500, with { shutdown = 1000 })
+        scene:migrate()
+        local outcome = scene:outcome()
+        assert.same({ scene.cluster[1].name, scene.cluster[2].name }, { outcome.first, outcome.second })
+        assert.equal(2, outcome.payments)
+        assert.not_matches("warn", scene.cluster:log())
+      end)
+
+      it(kind .. " ends its callback before its node leaves", function()
+        local scene <close> = begin(25500, with {})
+        scene:leave()
+        local outcome = scene:outcome()
+        assert.same({ scene.cluster[1].name, 2 }, { outcome.first, outcome.payments })
+      end)
+    end
 
     it("that hangs leaves half of a short stop for the handover, also if the stop begins later", function()
       local scene <close> = begin(math.huge, { storage = storage or nil, stop_ms = 6000 })
@@ -102,14 +137,35 @@ for name, storage in pairs { ["in memory"] = false, ["with PostgreSQL"] = "postg
 end
 
 describe("a callback that does not end", function()
-  for shutdown, seconds in pairs { infinity = 10, [30000] = 10, [3000] = 3, brutal_kill = 0 } do
-    it(("delays the move by %d s with shutdown = %s"):format(seconds, shutdown), function()
-      local scene <close> = begin(math.huge, { shutdown = shutdown })
-      scene:migrate()
-      assert.same({ first = "exit", second = scene.cluster[2].name, payments = 1, seconds = seconds }, scene:outcome())
+  for shutdown, seconds in pairs { default = 29, infinity = 29, [3000] = 3, brutal_kill = 0 } do
+    it(("delays a leave by %d s with shutdown = %s"):format(seconds, shutdown), function()
+      local scene <close> = begin(math.huge, { shutdown = shutdown ~= "default" and shutdown or nil })
+      scene:leave()
+      local outcome = scene:outcome()
+      assert.same({ "exit", 1, seconds }, { outcome.first, outcome.payments, outcome.seconds })
       assert.equal(seconds > 0, scene.cluster:log():find "child t moves from its last commit" ~= nil)
     end)
   end
+
+  for kind, options in pairs { durable = {}, exactly_once = { exactly_once = true } } do
+    it(("is interrupted when a drain times out (%s)"):format(kind), function()
+      local scene <close> = begin(math.huge, options)
+      local result = scene:drain(20000)
+      assert.same({ 1, 0, 0 }, { result.moved + result.forced, result.kept, result.down or 0 })
+      if not options.exactly_once then assert.equal(1, result.forced) end
+      local outcome = scene:outcome()
+      assert.same({ "exit", 1 }, { outcome.first, outcome.payments })
+      assert.is_true(outcome.seconds >= 20)
+    end)
+  end
+
+  it("keeps its child, which goes on accepting casts, whatever its `shutdown`", function()
+    local scene <close> = begin(math.huge, { shutdown = "brutal_kill" })
+    scene:migrate()
+    scene.cluster:sleep(700000)
+    assert.equal(scene.cluster[1].name, scene:holder())
+    assert.is_true(scene.cluster[3]:run(function() return phub.cast("h", "t", 0) end))
+  end)
 
   it("ends as soon as its node has lost the quorum", function()
     local scene <close> = begin(math.huge, { quorum = { quorum_size = 2, leases = false } })
@@ -120,5 +176,46 @@ describe("a callback that does not end", function()
     scene.cluster:sleep(100)
     assert.is_true(scene.cluster:now() - scene.began < 9000)
     assert.is_number(scene.cluster[1]:run(function() return package.loaded.till.ended_at end))
+  end)
+end)
+
+describe("a server whose move waits", function()
+  it("moves between two callbacks, although it is never idle", function()
+    local scene <close> = begin(12000, {})
+    scene.cluster[3]:run(function()
+      for _ = 1, 3 do assert(phub.cast("h", "t", 12000)) end
+    end)
+    assert.equal(1, scene:drain(60000).moved)
+    assert.is_true(scene.cluster:now() - scene.began < 24000)
+    assert.equal(5, scene:outcome().payments)
+  end)
+
+  it("finishes a callback that begins just after its move has begun", function()
+    for delay = 0, 6 do
+      local scene <close> = begin(0, {})
+      scene.cluster[1]:run(function()
+        local pid = phub.get_pid("h", "t")
+        phub.process.spawn(phub.drain, "h")
+        phub.process.sleep(delay)
+        package.loaded.till.ended_at = nil
+        phub.gen_server.cast(pid, 12000)
+      end)
+      scene.cluster:sleep(20000)
+      local ended_at = scene.cluster[1]:run(function() return package.loaded.till.ended_at end)
+      assert.equal(ended_at and 3 or 2, scene.cluster[2]:run(function() return (phub.call("h", "t", "count")) end))
+      assert.not_equal(scene.cluster[1].name, scene:holder())
+    end
+  end)
+
+  it("works on if the move is withdrawn meanwhile", function()
+    local scene <close> = begin(12000, {})
+    assert(scene.cluster[1]:run(function()
+      phub.process.spawn(phub.drain, "h")
+      phub.process.sleep(1000)
+      assert(phub.undrain "h")
+      return phub.migrate_child("h", "t", phub.node.self())
+    end))
+    local name = scene.cluster[1].name
+    assert.same({ first = name, second = name, payments = 2, seconds = 11 }, scene:outcome())
   end)
 end)

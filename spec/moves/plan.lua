@@ -37,6 +37,10 @@ end
 local function add_child(plan, child)
   child.hub = child.hub or "main"
   child.durable = child.durable or not plan.handover -- every state is kept
+  if child.durable and not child.traps and child.work_ms == 4000 then -- callbacks outlast the default `shutdown`
+    child.shutdown = nil
+    child.work_ms = 8000
+  end
   plan.children[child.id] = child
   table.insert(plan.ids, child.id)
   return child.id

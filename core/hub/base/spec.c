@@ -197,7 +197,6 @@ enum { FIELDS = sizeof known_fields / sizeof *known_fields };
 static int parse(ph_spec *s, const char **bad) {
   ph_reader r;
   uint32_t n;
-  bool has_shutdown = false;
   *bad = "spec";
   if (ph_value_check(s->blob, s->blob_len)) return PH_ESPEC;
   ph_reader_init(&r, s->blob, s->blob_len);
@@ -211,7 +210,7 @@ static int parse(ph_spec *s, const char **bad) {
     while (k < FIELDS && !is(&key, known_fields[k].key)) k++;
     *bad = k < FIELDS ? known_fields[k].key : "unknown key";
     if (k == FIELDS || known_fields[k].read(s, &r)) return PH_ESPEC;
-    has_shutdown |= known_fields[k].read == field_shutdown;
+    s->has_shutdown |= known_fields[k].read == field_shutdown;
     if (known_fields[k].read != field_durable) continue;
     s->durable_at = (uint32_t)(pair - s->blob);
     s->durable_end = (uint32_t)(r.p - s->blob);
@@ -222,7 +221,7 @@ static int parse(ph_spec *s, const char **bad) {
   if (!s->durable) s->exactly_once = false;
   *bad = "start";
   if (!s->module) return PH_ESPEC;
-  if (!has_shutdown) s->shutdown = s->supervisor ? PH_SHUTDOWN_INFINITY : 5000;
+  if (!s->has_shutdown) s->shutdown = s->supervisor ? PH_SHUTDOWN_INFINITY : 5000;
   return 0;
 }
 

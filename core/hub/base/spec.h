@@ -31,6 +31,7 @@ typedef struct ph_spec {
   bool durable;                  /* its state outlives its node: durable/durable.h */
   bool exactly_once;             /* see hub/once.h */
   bool has_durable;              /* that field was given, true or false */
+  bool has_shutdown;             /* likewise */
   uint64_t sleep_after;          /* ms without a callback, see children/sleep.c; 0: never */
   uint64_t key_lifetime;         /* ms; 0: the default */
   uint64_t plain_hash;           /* with it: ph_value_hash of the spec without that field */

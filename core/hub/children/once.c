@@ -265,9 +265,30 @@ bool ph_child_begin_step(ph_child *c, ph_key name) {
 }
 
 /* A restart on request does not wait, and neither does an instance that cannot commit any more. */
+static bool can_commit(const ph_hub *h, const ph_child *c) {
+  return !ph__is_over(c) && ph_child_has_register(c) && !ph__partitioned(&h->self);
+}
+
+static bool has_journal(const ph_child *c) {
+  static const char head[] = {'\xc4', 1, 'J'}; /* a binary key */
+  return ph_child_record(c, (ph_key){head, sizeof head}).p != NULL;
+}
+
+/* Without a journal, the next instance would know nothing of the callback's message. So the limits
+ * are those of any durable server (last_callback.c). */
+bool ph__once_waits_for_journal(ph_hub *h, ph_child *c) {
+  if (activity_of(c) != PH_ACTIVITY_CALLBACK || !ph__moves_on(c)) return false;
+  if (!can_commit(h, c) || has_journal(c)) return false;
+  bool has_spare_time = ph__leave_left(h) > h->cfg.shutdown_timeout / 2;
+  bool may_delay_leave = has_spare_time && !c->spec->has_shutdown;
+  if (ph__are_moves_forced(h) && !may_delay_leave) return false;
+  c->extra->instance.signal_waits = true; /* so that `terminate` gets the usual time */
+  wait_at_most(c, STEP_POLL_MS);
+  return true;
+}
+
 bool ph__once_waits_for_step(ph_hub *h, ph_child *c) {
-  if (activity_of(c) != PH_ACTIVITY_STEP || ph__is_over(c)) return false;
-  if (!ph_child_has_register(c) || ph__partitioned(&h->self)) return false;
+  if (activity_of(c) != PH_ACTIVITY_STEP || !can_commit(h, c)) return false;
   if (h->self.leaving ? ph__leave_left(h) == 0 : !ph__moves_on(c)) return false;
   c->extra->instance.is_overdue = true;
   wait_at_most(c, STEP_POLL_MS);

@@ -21,14 +21,14 @@ void ph__batches_reset(ph_hub *h) {
   b->handed = b->handed_bytes = 0;
 }
 
-static bool is_in_a_hurry(const ph_hub *h) {
+bool ph__are_moves_forced(const ph_hub *h) {
   PH_EACH(const ph_drain, d, &h->moves.drains, list)
     if (ph_now(h->env) >= d->due) return true;
   return h->self.leaving;
 }
 
 bool ph__batch_is_full(const ph_hub *h) {
-  return h->moves.batches.bytes >= h->moves.batches.budget && !is_in_a_hurry(h);
+  return h->moves.batches.bytes >= h->moves.batches.budget && !ph__are_moves_forced(h);
 }
 
 static size_t handover_size(const ph_batches *b) {
