@@ -67,14 +67,41 @@ void ph__link_remove(ph_link *l, bool free_it) {
   if (free_it) ph_free(s->env, l);
 }
 
-int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, bool kill, void *mem) {
+static uint32_t count_read(const ph_proc *p) {
+  return (uint32_t)(p->received - p->mailbox.count);
+}
+
+/* A process that traps exits follows a signal if it ends before it has read a later message. */
+bool ph_is_displaced(const ph_proc *p) {
+  if (p->displaced || p->sys->leaves || p->sys->closing) return true;
+  const ph_ties *t = p->ties;
+  if (p->killed || !t || !t->last_displacing) return false;
+  return count_read(p) >= t->first_displacing && count_read(p) <= t->last_displacing;
+}
+
+static unsigned flags_from(const ph_proc *sender) {
+  return sender && ph_is_displaced(sender) ? PH_EXIT_DISPLACES : 0;
+}
+
+/* For the last message of the mailbox. A process that lacks memory for its ties has no links. */
+static void note_displacing(ph_proc *p) {
+  ph_ties *t = ph__ties(p);
+  if (!t) return;
+  bool has_survived_earlier = !t->last_displacing || count_read(p) > t->last_displacing;
+  if (has_survived_earlier) t->first_displacing = (uint32_t)p->received;
+  t->last_displacing = (uint32_t)p->received;
+}
+
+int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, unsigned flags, void *mem) {
   ph_sys *s = to->sys;
+  bool kill = flags & PH_EXIT_SENT, displaces = flags & PH_EXIT_DISPLACES;
   if (kill && ph_reason_is(reason, "kill")) {
     reason = ph_reason_get(s, PH_REASON_KILLED);
   } else if (to->trap_exit) {
     ph_msg *m = ph__msg_notice(s, mem, PH_C_EXIT, from, kill ? PH_SENT_SIGNAL : 0, reason);
     if (!m) return PH_ENOMEM;
     ph_deliver(to, m);
+    if (displaces) note_displacing(to);
     return 0;
   } else if (from != to->pid && ph_reason_is(reason, "normal")) {
     ph_free(s->env, mem);
@@ -83,6 +110,7 @@ int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, bool kill, void 
   bool is_caught = to->exactly_once && !kill && s->interrupt && s->interrupt(to, from, reason);
   if (!to->killed && !is_caught) {
     to->killed = ph_bytes_ref(reason);
+    to->displaced |= displaces;
     ph_ready(to);
   }
   ph_free(s->env, mem);
@@ -93,7 +121,7 @@ static int link_remote(ph_proc *p, ph_pid other) {
   ph_sys *s = p->sys;
   ph_nodeent *e = ph__node_of(s, other);
   if (!e) return PH_EINVAL;
-  if (!e->peer) return ph__exit_signal(p, other, ph_reason_get(s, PH_REASON_NOCONN), false, NULL);
+  if (!e->peer) return ph__exit_signal(p, other, ph_reason_get(s, PH_REASON_NOCONN), 0, NULL);
   ph_link *l;
   int rc = ph__link_add(p, other, e, &l);
   if (rc) return rc;
@@ -115,7 +143,7 @@ int ph_link_procs(ph_proc *p, ph_pid other) {
   if (other == p->pid || ph__link_find(p, other) || tied(p, other)) return 0;
   if (ph_id_node(other) != PH_SELF) return link_remote(p, other);
   if (ph_proc_find(s, other)) return ph__link_add(p, other, NULL, NULL);
-  return ph__exit_signal(p, other, ph_reason_get(s, PH_REASON_NOPROC), false, NULL);
+  return ph__exit_signal(p, other, ph_reason_get(s, PH_REASON_NOPROC), 0, NULL);
 }
 
 void ph_unlink(ph_proc *p, ph_pid other) {
@@ -145,7 +173,7 @@ void ph_adopt(ph_proc *p, const ph_parent *parent, void *owner) {
 void ph_parent_ended(ph_proc *p, ph_bytes *reason) {
   if (!p->tied) return;
   p->tied = 0;
-  if (ph__exit_signal(p, p->parent->pid(p->owner), reason, false, NULL) == 0 || p->killed) return;
+  if (ph__exit_signal(p, p->parent->pid(p->owner), reason, 0, NULL) == 0 || p->killed) return;
   p->killed = ph_bytes_ref(reason);
   ph_ready(p);
 }
@@ -170,16 +198,17 @@ const char *ph_proc_show(ph_sys *s, ph_pid pid, char out[PH_PROC_TEXT]) {
 void ph__links_end(ph_proc *p, ph_bytes *reason) {
   ph_sys *s = p->sys;
   while (p->ties && !ph_list_empty(&p->ties->links)) {
+    unsigned flags = flags_from(p);
     ph_link *l = PH_CONTAINER(p->ties->links.next, ph_link, proc), *twin = l->twin;
     ph_pid other = l->other;
     ph__link_remove(l, true);
     if (!twin) {
-      ph__tell_exit_surely(s, ph__node_of(s, other), ph_id_serial(other), p->pid, reason);
+      ph__tell_exit_surely(s, ph__node_of(s, other), ph_id_serial(other), p->pid, flags, reason);
       continue;
     }
     ph_proc *q = twin->self;
     ph_list_remove(&twin->proc);
-    (void)ph__exit_signal(q, p->pid, reason, false, twin); /* cannot fail: it has memory */
+    (void)ph__exit_signal(q, p->pid, reason, flags, twin); /* cannot fail: it has memory */
   }
 }
 
@@ -190,18 +219,19 @@ void ph__links_lost(ph_sys *s, ph_nodeent *e) {
     ph_proc *p = l->self;
     ph_pid other = l->other;
     ph__link_remove(l, false);
-    ph__tell_exit_surely(s, e, ph_id_serial(other), p->pid, reason);
-    (void)ph__exit_signal(p, other, reason, false, l); /* cannot fail: it has memory */
+    ph__tell_exit_surely(s, e, ph_id_serial(other), p->pid, 0, reason);
+    (void)ph__exit_signal(p, other, reason, 0, l); /* cannot fail: it has memory */
   }
 }
 
 int ph_signal(ph_sys *s, ph_pid from, ph_pid to, ph_bytes *reason, bool kill) {
   if (!ph_is_pid(to)) return PH_EINVAL;
+  unsigned flags = flags_from(ph_proc_find(s, from)) | (kill ? PH_EXIT_SENT : 0);
   if (ph_id_node(to) == PH_SELF) {
     ph_proc *p = ph__proc_at(s, ph_id_serial(to));
-    return p ? ph__exit_signal(p, from, reason, kill, NULL) : 0;
+    return p ? ph__exit_signal(p, from, reason, flags, NULL) : 0;
   }
   ph_nodeent *e = ph__node_of(s, to);
   if (!e) return PH_EINVAL;
-  return e->peer ? ph__tell_exit(s, e, ph_id_serial(to), from, kill, reason) : 0;
+  return e->peer ? ph__tell_exit(s, e, ph_id_serial(to), from, flags, reason) : 0;
 }

@@ -55,8 +55,8 @@ ph_ties *ph__ties(ph_proc *p) {
 
 void ph__ties_release(ph_proc *p) {
   const ph_ties *t = p->ties;
-  if (!t || t->throttled || !ph_list_empty(&t->links) || !ph_list_empty(&t->watching) ||
-      !ph_list_empty(&t->names) || !ph_list_empty(&t->ends))
+  if (!t || t->throttled || t->last_displacing || !ph_list_empty(&t->links) ||
+      !ph_list_empty(&t->watching) || !ph_list_empty(&t->names) || !ph_list_empty(&t->ends))
     return;
   ph_free(p->sys->env, p->ties);
   p->ties = NULL;

@@ -38,9 +38,13 @@ int ph__w_value(ph_sys *s, ph_buf *b, const ph_msg *m);
 void ph__spares_end(ph_timer *t); /* ph_sys.spares.end */
 
 /* link.c */
+enum {
+  PH_EXIT_SENT = 1,     /* by ph_signal, and not by a link */
+  PH_EXIT_DISPLACES = 2 /* by a process that is displaced: see ph_is_displaced */
+};
 /* An exit signal that has arrived. `mem` (or NULL) as for ph__msg_notice, freed when not needed;
  * with it nothing can fail. */
-int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, bool kill, void *mem);
+int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, unsigned flags, void *mem);
 /* A process that was sent an exit signal which ends it reads no call that comes later. The caller
  * gets noproc at once, as in OTP, so a call by id can go to the next instance. A stop waits for the
  * end.
@@ -138,9 +142,10 @@ void ph__tell_refused(ph_sys *s, ph_nodeent *e, ph_ref ref, int err, ph_bytes *w
 int ph__tell_xoff(ph_sys *s, ph_nodeent *e, const ph__dest *who, bool on) PH_MUST_CHECK;
 int ph__tell_link(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from) PH_MUST_CHECK;
 void ph__tell_unlink(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from);
-int ph__tell_exit(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, bool kill,
+int ph__tell_exit(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
                   ph_bytes *reason) PH_MUST_CHECK;
 /* The same, for a signal that must arrive: when it cannot be sent, the link is reset. */
-void ph__tell_exit_surely(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, ph_bytes *reason);
+void ph__tell_exit_surely(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
+                          ph_bytes *reason);
 
 #endif

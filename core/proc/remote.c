@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proc/proc_int.h"
+#include "proc/supervisor.h"
 
 static int r_serial(ph_reader *r, uint64_t *out) {
   if (ph_r_uint(r, out) || *out == 0 || *out > PH_SERIAL_MASK) return PH_EMALFORMED;
@@ -245,7 +246,8 @@ static int on_link(ph_sys *s, ph_nodeent *e, ph_reader *r) {
   ph_proc *p = ph__proc_at(s, to);
   ph_pid other = ph_pid_make(e->index, from);
   if (!p) {
-    ph__tell_exit_surely(s, e, from, ph_pid_make(PH_SELF, to), ph_reason_get(s, PH_REASON_NOPROC));
+    ph__tell_exit_surely(s, e, from, ph_pid_make(PH_SELF, to), 0,
+                         ph_reason_get(s, PH_REASON_NOPROC));
     return 0;
   }
   return ph__link_find(p, other) ? 0 : ph__link_add(p, other, e, NULL);
@@ -260,6 +262,13 @@ static int on_unlink(ph_sys *s, ph_nodeent *e, ph_reader *r) {
   return 0;
 }
 
+/* A node of 0.9.0 does not send this field. A saved state must survive the doubt. */
+static unsigned r_displaces(ph_reader *r, const ph_bytes *reason) {
+  bool displaces;
+  if (ph_r_bool(r, &displaces)) displaces = ph_reason_clean(reason);
+  return displaces ? PH_EXIT_DISPLACES : 0;
+}
+
 static int on_exit_signal(ph_sys *s, ph_nodeent *e, ph_reader *r) {
   uint64_t to, from;
   bool kill;
@@ -270,12 +279,13 @@ static int on_exit_signal(ph_sys *s, ph_nodeent *e, ph_reader *r) {
   ph_proc *p = ph__proc_at(s, to);
   ph_pid sender = from ? ph_pid_make(e->index, from) : 0;
   ph_link *l = p && !kill ? ph__link_find(p, sender) : NULL;
+  unsigned flags = r_displaces(r, reason);
   int rc = 0;
   if (l) {
     ph__link_remove(l, false);
-    rc = ph__exit_signal(p, sender, reason, false, l);
+    rc = ph__exit_signal(p, sender, reason, flags, l);
   } else if (p && kill) {
-    rc = ph__exit_signal(p, sender, reason, true, NULL);
+    rc = ph__exit_signal(p, sender, reason, flags | PH_EXIT_SENT, NULL);
   }
   ph_bytes_unref(s->env, reason);
   return rc;

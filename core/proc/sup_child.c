@@ -93,7 +93,8 @@ static ph_pid pid_of_parent(const void *owner) {
 static void child_ended(ph_proc *p, void *owner, ph_bytes *reason) {
   ph_sup_child *c = owner;
   ph_sup *s = c->sup;
-  (void)p;
+  bool restarts = !c->stopping && !c->held && c->restart == PH_RESTART_PERMANENT;
+  if (restarts && ph_reason_clean(reason)) p->displaced = true;
   c->proc = NULL;
   c->ended = true;
   if (!c->stopping) {

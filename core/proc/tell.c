@@ -123,23 +123,26 @@ void ph__tell_unlink(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from) {
   if (send_frame(s, e, &b, 0)) ph__lost(s, e);
 }
 
-static int exit_frame(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, bool kill,
+static int exit_frame(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
                       const void *reason, size_t n) {
-  ph_buf b = open_frame(s, PH_M_EXIT, 4);
+  ph_buf b = open_frame(s, PH_M_EXIT, 5);
   ph_w_uint(&b, to);
   ph_w_uint(&b, ph_id_serial(from));
-  ph_w_bool(&b, kill);
+  ph_w_bool(&b, flags & PH_EXIT_SENT);
   ph_w_raw(&b, reason, n);
+  ph_w_bool(&b, flags & PH_EXIT_DISPLACES);
   return send_frame(s, e, &b, 0);
 }
 
-int ph__tell_exit(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, bool kill, ph_bytes *reason) {
-  return exit_frame(s, e, to, from, kill, reason->data, reason->len);
+int ph__tell_exit(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
+                  ph_bytes *reason) {
+  return exit_frame(s, e, to, from, flags, reason->data, reason->len);
 }
 
-void ph__tell_exit_surely(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, ph_bytes *reason) {
+void ph__tell_exit_surely(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
+                          ph_bytes *reason) {
   if (!e->peer) return;
-  int rc = exit_frame(s, e, to, from, false, reason->data, reason->len);
-  if (rc == PH_ETOOLARGE) rc = exit_frame(s, e, to, from, false, too_large, sizeof too_large - 1);
+  int rc = exit_frame(s, e, to, from, flags, reason->data, reason->len);
+  if (rc == PH_ETOOLARGE) rc = exit_frame(s, e, to, from, flags, too_large, sizeof too_large - 1);
   if (rc) ph__lost(s, e);
 }

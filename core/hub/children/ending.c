@@ -3,7 +3,10 @@
  * A child that ends by itself has ended, wherever it was about to go: its `restart` decides, as it
  * does without a move. Two exits are not the child's own. An instance that has read the hub's
  * signal only obeys, whatever its reason. One that has handed over its state, or has neither run
- * as the child nor taken its state, does not speak for it. */
+ * as the child nor taken its state, does not speak for it.
+ *
+ * The end of a child that saves deletes its state. So for such a child a third exit is not its own:
+ * that by the signal of a process which is only displaced (ph_is_displaced). */
 #include "hub/internal.h"
 
 #define TO(name) (1u << PH_INSTANCE_##name)
@@ -65,12 +68,17 @@ static void put_last_first(ph_proc *p) {
   ph_unrecv(p, ph_recv_at(p, previous));
 }
 
+static bool has_next_instance(const ph_child *c) {
+  return c->row->live && !ph__is_about_to_end(c);
+}
+
 /* An instance that does not own the state reads the signal next. Any other message could make it
  * acknowledge a change that is lost with it. */
 int ph__instance_signal(ph_child *c, ph_bytes *reason) {
   ph_proc *p = c->proc;
   size_t unread = p->mailbox.count;
   bool is_urgent = !speaks_for_child(c);
+  if (!p->killed && has_next_instance(c)) p->displaced = true;
   ph_msg **at = begin_signal(c);
   int err = ph_signal(c->hub->sys, c->hub->pid, p->pid, reason, true);
   mark_signal(at);
@@ -105,9 +113,15 @@ static bool has_unread_signal(const ph_child *c) {
   return false;
 }
 
+/* In this stage the hub has sent no signal, so another one has set the flag. */
+static bool is_dragged_along(const ph_child *c) {
+  return c->stage == PH_INSTANCE_RUNS && c->proc->killed && c->proc->displaced;
+}
+
 /* True if the instance ends of its own accord, and is not to be restarted for this reason. */
 static bool is_own_end(const ph_child *c, const ph_bytes *reason) {
   if (!speaks_for_child(c) || ph__restarts(c->spec, reason)) return false;
+  if (is_dragged_along(c) && ph__may_save(c)) return false;
   if (c->stage != PH_INSTANCE_SIGNALLED || PH_BROKEN(OBEYS)) return true;
   return !c->proc->killed && has_unread_signal(c);
 }
@@ -153,12 +167,23 @@ static bool has_ended_child(ph_child *c, const ph_bytes *reason) {
   return is_cut_short || is_own_end(c, reason);
 }
 
+/* Decides what the links of the process learn. A crash is no displacement, although a restart
+ * follows. A child that ends because it was dragged along passes the cause on. */
+static void judge_displacement(ph_child *c, const ph_bytes *reason, bool has_ended) {
+  if (is_dragged_along(c)) return;
+  if (has_ended || !has_next_instance(c))
+    c->proc->displaced = false;
+  else if (ph_reason_clean(reason))
+    c->proc->displaced = true;
+}
+
 bool ph__instance_exited(ph_child *c, const ph_bytes *reason) {
   ph__saved_exited(c);
   /* A plain process cannot be held until its move is over. A crash still refuses the state. */
   bool has_finished_on_arrival = ph_reason_clean(reason) && ph__has_taken_state(c);
   if (has_finished_on_arrival && !PH_BROKEN(END_BEFORE_COMMIT)) ph__instance_runs(c);
   bool has_ended = has_ended_child(c, reason);
+  judge_displacement(c, reason, has_ended);
   enter(c, PH_INSTANCE_NONE);
   return has_ended;
 }
