@@ -51,4 +51,13 @@ describe("a token", function()
       assert.same({ nil, "invalid_token" }, { user, err.code })
     end
   end)
+
+  it("must name the audience that a program asks for", function()
+    local verify = require "phub.gateway".verify
+    local function token_for(aud) return gateway.jwt { sub = "ann", exp = os.time() + 600, aud = aud or nil } end
+    assert.equal("ann", verify(token_for { "mail", "reset" }, gateway.SECRET, "reset").sub)
+    for _, aud in ipairs { false, {}, "invite" } do
+      assert.matches("required audience", select(2, verify(token_for(aud), gateway.SECRET, "reset")).message)
+    end
+  end)
 end)

@@ -42,9 +42,13 @@ function Provider:program(ca)
     dofile %q
     local gateway = require "phub.gateway"
     gateway.trust { issuer = %q, audience = "desk", ca = %s }
-    local Desk = require "phub.actor"("desk", { public = { issue = "sub: string", verify = "token: string" } })
+    local Desk = require "phub.actor"("desk", { public = { issue = "sub: string",
+      verify = "token: string, secret: string?, audience: string?" } })
     function Desk:issue(sub) return gateway.token { sub = sub, exp = os.time() + 600 } or false end
-    function Desk:verify(token) return assert(gateway.verify(token)).sub end
+    function Desk:verify(...)
+      local user, err = gateway.verify(...)
+      return user and user.sub or err.code
+    end
   ]]):format(gateway.APP, self.issuer, ca and ("%q"):format(ca) or "nil"))
   return file
 end
@@ -78,6 +82,18 @@ describe("a gateway that trusts a provider", function()
     provider.process:kill()
     for kind in pairs(new) do assert.equal("oidc:" .. kind, who(node, new[kind])) end
     assert.is_nil(node.process.errors:find "eyJ")
+  end)
+
+  it("applies the secret and the audience of gateway.verify to the provider's tokens too", function()
+    local provider = start_provider { keys = { "ed" } }
+    local node, login = provider:serve(), provider:sign "ed"
+    local function verify(arguments) return (select(2, node:post("/desk/a/verify", arguments))) end
+    assert.equal("oidc:ann", verify { token = login, audience = "desk" })
+    assert.equal("oidc:ann", verify { token = provider:sign("ed", { aud = { "desk", "a" } }), audience = "a" })
+    assert.equal("invalid_token", verify { token = provider:sign("ed", { aud = "a" }), audience = "a" })
+    assert.equal("invalid_token", verify { token = login, audience = "a" })
+    assert.equal("invalid_token", verify { token = login, secret = gateway.SECRET })
+    assert.equal("invalid_token", verify { token = login, secret = ("x"):rep(32), audience = "desk" })
   end)
 
   it("refuses forged and foreign tokens, and keys that are weak or have another purpose", function()
@@ -181,17 +197,17 @@ describe("a gateway that trusts a provider", function()
         return not is_down and { json = metadata } or nil
       end }
     local function verify(number) -- also returns the count of signatures that the node has checked
-      return cluster[1]:run(function(token, secret)
+      return cluster[1]:run(function(token)
         local core, count = require "phub.core", 0
         local verify_signature = core.verify_signature
         function core.verify_signature(...)
           count = count + 1
           return verify_signature(...)
         end
-        local user, err = require "phub.gateway".verify(token, secret)
+        local user, err = require "phub.gateway".verify(token)
         core.verify_signature = verify_signature
         return { user and user.sub or err.code, count }
-      end, tokens[number], gateway.SECRET)
+      end, tokens[number])
     end
 
     assert.same({ "busy", 0 }, verify(1))
@@ -236,7 +252,8 @@ describe("a gateway that trusts a provider", function()
     end
     local function user_of(token)
       return cluster[1]:run(function(secret)
-        local user, err = require "phub.gateway".verify(token, secret)
+        require "phub.gateway.settings".default_secret = secret
+        local user, err = require "phub.gateway".verify(token)
         return user and user.sub or err.message
       end, gateway.SECRET)
     end

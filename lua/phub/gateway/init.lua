@@ -21,6 +21,7 @@ local once = require "phub.once"
 local patterns = require "phub.gateway.route.patterns"
 local router = require "phub.gateway.router"
 local schema = require "phub.internal.schema"
+local Sender = require "phub.gateway.route.sender"
 local Server = require "phub.gateway.server"
 local settings = require "phub.gateway.settings"
 local token = require "phub.gateway.auth.token"
@@ -139,21 +140,26 @@ end
 
 --- Checks a user's token as a gateway does. In a method, the time is that of `actor.now`.
 ---@param text? string  nil, as from a missing cookie, is an invalid token
----@param secret? string|string[]  default: PHUB_GATEWAY_SECRET
----@param audience? string  default: PHUB_GATEWAY_AUDIENCE
+---@param secret? string|string[]  which must have signed the token; default: PHUB_GATEWAY_SECRET or a trusted provider
+---@param audience? string  which the token must name; default: PHUB_GATEWAY_AUDIENCE, if the token names any
 ---@return phub.gateway.user?
 ---@return phub.error? err  `invalid_token`; `busy` without a trusted provider's keys; `invalid_argument`, `invalid_option`
 function gateway.verify(text, secret, audience)
   if text ~= nil and type(text) ~= "string" then schema.argerror(1, "verify", "string", text) end
   if audience ~= nil and type(audience) ~= "string" then schema.argerror(3, "verify", "string", audience) end
   local forms, err = settings.read_secret(secret)
-  if not forms then return nil, err or core.error("invalid_argument", VARIABLE .. " is not set") end
+  if err then return nil, err end
+  if not (forms or oidc.is_trusted()) then return nil, core.error("invalid_argument", VARIABLE .. " is not set") end
   local server, is_in_step = once.server()
   local now = server ~= nil and not is_in_step and once.time() or core.wall()
-  local verifier = { secrets = forms, audience = settings.read_audience(audience) }
+  local verifier = {
+    secrets = forms, excludes_providers = secret ~= nil,
+    audience = settings.read_audience(), required_audience = audience,
+  }
   local user, problem, is_temporary = token.verify(text or "", verifier, now / 1000)
-  if user then return user end
-  return nil, core.error(is_temporary and "busy" or "invalid_token", problem)
+  if not user then return nil, core.error(is_temporary and "busy" or "invalid_token", problem) end
+  Sender.note_verified(user.sub)
+  return user
 end
 
 --- Has all gateways of this node accept the tokens of an OpenID Connect provider. Raises for wrong options, for a prefix

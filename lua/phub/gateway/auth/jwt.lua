@@ -2,7 +2,7 @@
 local core = require "phub.core"
 local json = require "phub.json"
 
-local jwt = { MAX_SUB = 100 }
+local jwt = { MAX_SUB = 100, LACKS_AUDIENCE = "the token's claim %s does not name the required audience" }
 
 ---@class phub.gateway.user  the claims of a token
 ---@field sub string  1 to 100 bytes

@@ -7,9 +7,11 @@ local query = require "phub.find.query"
 
 local token = {}
 
----@class phub.gateway.verifier  what phub's own tokens are checked against
+---@class phub.gateway.verifier  what a token is checked against
 ---@field secrets? string[]
----@field audience? string
+---@field audience? string  which a token must name if it has the claim `aud`
+---@field required_audience? string  which every token must name, also a provider's
+---@field excludes_providers? boolean  only `secrets` may have signed the token
 
 local HEADER = core.base64url_encode '{"alg":"HS256","typ":"JWT"}'
 local HEADER_FIELDS = { alg = "HS256" }
@@ -52,14 +54,19 @@ local function claims_of(text, verifier, now)
   if not parts then return nil, "the token is invalid" end
   local header = parts.header == HEADER and HEADER_FIELDS or jwt.decode(parts.header)
   if header.crit ~= nil then return nil, "the token's header has critical extensions" end
-  if header.alg ~= "HS256" and oidc.is_trusted() then return oidc.verify(parts, header, now) end
+  local is_providers = header.alg ~= "HS256" and oidc.is_trusted() and not verifier.excludes_providers
+  if is_providers then return oidc.verify(parts, header, now, verifier.required_audience) end
   if header.alg ~= "HS256" or not is_signed(parts, verifier.secrets or {}) then
     return nil, "the token is not signed with HS256 and the secret"
   end
   local claims = jwt.decode(parts.payload)
   local problem = jwt.check(claims, now) or oidc.check_own_subject(claims.sub)
   if problem then return nil, problem end
-  if claims.aud ~= nil and not jwt.is_for(claims, verifier.audience) then return nil, FOR_ANOTHER_AUDIENCE end
+  if verifier.required_audience then
+    if not jwt.is_for(claims, verifier.required_audience) then return nil, jwt.LACKS_AUDIENCE:format "aud" end
+  elseif claims.aud ~= nil and not jwt.is_for(claims, verifier.audience) then
+    return nil, FOR_ANOTHER_AUDIENCE
+  end
   return claims
 end
 

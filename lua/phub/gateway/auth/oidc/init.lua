@@ -112,14 +112,19 @@ end
 ---@param parts phub.gateway.jwt
 ---@param header table
 ---@param now number  seconds since 1970
+---@param audience? string  which the token must name, besides a trusted one
 ---@return phub.gateway.user?
 ---@return string? problem
 ---@return boolean? is_temporary
-function oidc.verify(parts, header, now)
+function oidc.verify(parts, header, now, audience)
   local claims = jwt.decode(parts.payload)
   local trusted = providers[claims.iss]
   local problem = check(header, claims, trusted and trusted.options, now)
   if problem then return nil, problem end
+  local audience_claim = trusted.options.audience_claim
+  if audience and not (jwt.is_for(claims, audience) or jwt.is_for(claims, audience, audience_claim)) then
+    return nil, jwt.LACKS_AUDIENCE:format(audience_claim)
+  end
   local verdict = trusted.keys and trusted.keys:verify(parts, header) or "unknown_key"
   if verdict == "unknown_key" then
     if not trusted:refresh() then return nil, "the keys of the token's issuer are not available", true end
