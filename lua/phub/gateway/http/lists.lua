@@ -4,6 +4,7 @@ local core = require "phub.core"
 local find = require "phub.find"
 local input = require "phub.gateway.http.input"
 local json = require "phub.json"
+local missing_claims = require "phub.gateway.auth.missing_claims"
 local query = require "phub.find.query"
 local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
@@ -13,6 +14,8 @@ local task = require "phub.find.task"
 local lists = {}
 
 local PAGING = "after: string?, limit: integer?"
+local LACKS_CLAIM = "the list filters by the claim %s, which the token lacks. If such users may see all rows, " ..
+  "its query has to say so, as in `org = user.org or {}`"
 
 --- The parameters of a list, followed by those for paging.
 ---@param list phub.find.list
@@ -82,10 +85,16 @@ end
 ---@param user? phub.gateway.user
 ---@param args table<string, any>
 ---@return phub.find.query?
+---@return string? claim  for whose absence the user is refused
 local function query_of(list, user, args)
-  local declared, wanted = list.query(user, args), { select = {}, limit = query.DEFAULT_LIMIT }
-  if not declared then return nil end
-  wanted.count = list.count
+  local declared, claim
+  if user then
+    declared, claim = missing_claims.run(function(claims) return list.query(claims, core.copy(args)) end, user)
+  else
+    declared = list.query(nil, args)
+  end
+  if not declared or claim then return nil, claim end
+  local wanted = { select = {}, limit = query.DEFAULT_LIMIT, count = list.count }
   assert(type(declared) == "table", "query must return a table or nil")
   for key, value in pairs(declared) do wanted[key] = value end
   local _, err = plan_of("", wanted)
@@ -111,11 +120,12 @@ function lists.get(request, config, type_name, list_name)
   if not args then return response.bad_request(assert(problem)) end
   local after, limit = args.after, args.limit
   args.after, args.limit = nil, nil
-  local ok, wanted = xpcall(query_of, debug.traceback, list, request.user, args)
+  local ok, wanted, claim = xpcall(query_of, debug.traceback, list, request.user, args)
   if not ok then
     core.log("error", ("gateway: the list %s of %s has failed: %s"):format(list_name, def.name, core.text(wanted)))
     return response.error(500, "list_failed", "the list has failed; the server's log has the reason", wanted)
   end
+  if claim then return response.forbidden(LACKS_CLAIM:format(claim)) end
   if not wanted then return response.forbidden() end
   wanted.after, wanted.limit = after, math.min(limit or math.huge, wanted.limit)
   return respond(request.lease, config, def, wanted)
