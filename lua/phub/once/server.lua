@@ -130,6 +130,12 @@ local function answer_again(self, envelope, caller, receipt)
     local outcome = values.failure("key_reused", "this key was used for another message: give each request its own key")
     return reply_now(self, caller, { outcome = outcome })
   end
+  -- A key without an owner may be from before 0.10.0, and its repetition must get the first outcome.
+  local is_foreign = receipt.owner and envelope.owner and receipt.owner ~= envelope.owner
+  if is_foreign then
+    local outcome = values.failure("key_reused", "somebody else has used this key: give each request a random key")
+    return reply_now(self, caller, { outcome = outcome })
+  end
   inbox.answer(self, receipt, caller)
   self:flush()
 end
@@ -175,7 +181,8 @@ function operations.keyed(self, envelope, caller, needs)
   end
   local from = { hub = self.hub, child = self.id, key = key, exactly_once = self.exactly_once or nil }
   local message = { callback = "handle_call", body = body, from = from, digest = values.digest(body),
-    lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout), origin = envelope.origin }
+    lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout), origin = envelope.origin,
+    owner = envelope.owner }
   return callback.run(self, message, core.once_unpack(body), caller, true)
 end
 

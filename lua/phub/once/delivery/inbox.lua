@@ -13,6 +13,7 @@ local inbox = {}
 ---@field outcome? phub.once.outcome  nil: the callback has returned `noreply`
 ---@field sender? { hub: string, id: string }  of a message from another child
 ---@field digest? integer  of a message with a key
+---@field owner? integer  of a key, since 0.10.0: see phub.once.sender
 ---@field expires? integer  of a key, by the child's clock
 
 ---@class phub.once.from  the `from` of a call that has a receipt; it can be saved in a state
@@ -67,11 +68,12 @@ function inbox.conclude(self, message, outcome, caller)
     ---@cast expires -nil
     ---@cast digest -nil
     ---@cast reply -nil
-    keys.put_reply(self, key, expires, digest, reply)
+    keys.put_reply(self, key, expires, digest, reply, message.owner)
     if caller then core.server_reply(caller, { outcome = outcome }) end
     return
   end
   local receipt = { outcome = outcome, sender = message.sender, digest = message.digest, expires = expires }
+  if message.owner then receipt.owner = message.owner end
   inbox.keep(self, from, receipt)
   if caller then inbox.answer(self, receipt, caller) end
 end

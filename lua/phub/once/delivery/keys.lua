@@ -312,7 +312,7 @@ end
 ---@return phub.once.receipt
 local function receipt_of(record)
   if not record[1] then return record end
-  return { expires = record[1], digest = record[2], outcome = { reply = record[3] } }
+  return { expires = record[1], digest = record[2], outcome = { reply = record[3] }, owner = record[4] }
 end
 
 --- Looks among the keys that are not sealed, which include all that have no outcome.
@@ -373,9 +373,10 @@ end
 ---@param expires integer
 ---@param digest integer
 ---@param reply string
-function keys.put_reply(self, key, expires, digest, reply)
+---@param owner? integer
+function keys.put_reply(self, key, expires, digest, reply, owner)
   self.seal_credit = self.seal_credit - 1 - #reply // WEIGHT_BYTES
-  self:put(instances.KEY .. key, { expires, digest, reply })
+  self:put(instances.KEY .. key, { expires, digest, reply, owner })
 end
 
 --- The same for any receipt.
@@ -390,7 +391,9 @@ function keys.put(self, key, receipt)
     self.clock.all_answered = false
     self:put(instances.CLOCK, self.clock)
   end
-  if outcome and outcome.reply then return keys.put_reply(self, key, receipt.expires, receipt.digest, outcome.reply) end
+  if outcome and outcome.reply then
+    return keys.put_reply(self, key, receipt.expires, receipt.digest, outcome.reply, receipt.owner)
+  end
   local message = outcome and type(outcome.error) == "table" and outcome.error.message
   self.seal_credit = self.seal_credit - 1 - (type(message) == "string" and #message // WEIGHT_BYTES or 0)
   self:put(instances.KEY .. key, receipt)

@@ -28,6 +28,7 @@ local journal = {}
 ---@field sender? { hub: string, id: string }
 ---@field digest? integer  of a message with a key
 ---@field lifetime? integer  of that key, in ms
+---@field owner? integer  of that key, since 0.10.0
 ---@field wants_ack? true  see phub.once.message
 ---@field timer? string
 ---@field due? integer  since 0.9.0: the wall time with which that timer was saved when it fired

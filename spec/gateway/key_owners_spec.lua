@@ -1,0 +1,94 @@
+-- The idempotency keys that routes send for different users.
+local folders = require "spec.support.folders"
+local testing = require "phub.testing"
+
+local APP = [[
+  local phub = require "phub"
+  local actor, gateway = phub.actor, phub.gateway
+  local Tickets = actor("tickets", { state = { last = 0 } })
+  function Tickets:take(how)
+    if how == "slowly" then phub.process.sleep(3000) end
+    if how == "in vain" then error "sold out" end
+    self.last = self.last + 1
+    return self.last
+  end
+
+  local function reply(result, err) return { json = result or err.code } end
+  local function key_of(request) return request.query.key or "take:" .. request.headers["idempotency-key"] end
+  gateway.route("POST /take", function(request)
+    if request.query.link then assert(gateway.verify(request.query.link)) end
+    return reply(Tickets("a", { key = key_of(request), timeout = 9000 }):take(request.query.how))
+  end)
+  gateway.route("POST /take/all", function(request)
+    local results, errors = actor.all { { Tickets("a", { key = key_of(request) }), "take" } }
+    return reply(results[1], errors and errors[1])
+  end)
+  gateway.route("POST /link", function(request)
+    return { json = gateway.token { sub = request.user.sub, exp = os.time() + 600 } }
+  end) ]]
+
+describe("a route's idempotency key", function()
+  local cluster
+
+  local function take(sender, key, path, node)
+    local request = { method = "POST", path = path or "/take", headers = { ["Idempotency-Key"] = key } }
+    if sender == "backend" then request.backend = true elseif sender ~= "stranger" then request.user = sender end
+    return cluster[node or 1]:request(request).json
+  end
+
+  before_each(function()
+    local file = folders.new() .. "/app.lua"
+    folders.write(file, APP)
+    cluster = testing.cluster { actors = file }
+  end)
+  after_each(function()
+    cluster:close()
+    folders.remove()
+  end)
+
+  it("is repeated only for the sender that has chosen it", function()
+    local senders, count = { "ann", "bob", "backend", "stranger" }, 0
+    for _, path in ipairs { "/take", "/take/all" } do
+      for _, first in ipairs(senders) do
+        count = count + 1
+        assert.equal(count, take(first, "k" .. count, path))
+        for _, second in ipairs(senders) do
+          assert.equal(second == first and count or "key_reused", take(second, "k" .. count, path, 2))
+        end
+      end
+    end
+  end)
+
+  it("belongs to the user whose token the handler has verified", function()
+    local function path_of(user) return "/take?link=" .. take(user, nil, "/link") end
+    assert.equal(1, take("stranger", "k", path_of "ann"))
+    assert.equal("key_reused", take("stranger", "k", path_of "bob"))
+    assert.equal(1, take("ann", "k"))
+  end)
+
+  it("is shared with a webhook and with the program, in either order", function()
+    assert.equal(1, take("ann", nil, "/take?key=payment1"))
+    assert.equal(1, take("stranger", nil, "/take?key=payment1"))
+    assert.equal(1, cluster[2]:run(function()
+      return require "phub.actor" "tickets"("a", { key = "payment1" }):take()
+    end))
+    assert.equal(2, take("stranger", nil, "/take?key=payment2"))
+    assert.equal(2, take("ann", nil, "/take?key=payment2"))
+  end)
+
+  it("keeps its owner with a failure, after a long method, when it is sealed, and after a crash", function()
+    local failed = take("ann", "failed", "/take?how=in+vain")
+    assert.equal(1, take("ann", "slow", "/take?how=slowly"))
+    for i = 2, 150 do assert.equal(i, take("ann", "k" .. i)) end
+    for i = 1, 3 do
+      cluster[i]:kill()
+      cluster[i]:start()
+      cluster:settle()
+    end
+    for key, case in pairs { failed = { failed, "in+vain" }, slow = { 1, "slowly" }, k2 = { 2 }, k150 = { 150 } } do
+      local path = case[2] and "/take?how=" .. case[2]
+      assert.equal("key_reused", take("bob", key, path))
+      assert.equal(case[1], take("ann", key, path))
+    end
+  end)
+end)
