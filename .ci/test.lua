@@ -61,8 +61,10 @@ local function environment(logdir, source, is_spec, mark)
     vars[#vars + 1] = name .. "=" .. value
   end
   add("PHUB_FIRST_SEED", SEED) -- for every testing.seeds
-  -- Most tests keep saved states in memory on purpose. The manual and the examples have to run as they do for a user.
-  add("PHUB_IN_MEMORY", source:find "^spec/manual/" and "" or "1")
+  -- Most tests do without a storage and a secret on purpose. The manual and the examples have to run as for a user.
+  local is_chosen = source:find "^spec/manual/" and "" or "1"
+  add("PHUB_IN_MEMORY", is_chosen)
+  add("PHUB_GATEWAY_TRUST_LOCAL", is_chosen)
   -- Nodes find each other by name in this folder, and the command phub dials all that it finds there.
   local runtime_dir = ("%s/run.%s"):format(logdir, mark)
   assert(os.execute("mkdir -m 700 " .. quote(runtime_dir)))

@@ -117,6 +117,9 @@ RUN_TESTS = $(IN_TREE) PRELOAD='$(addprefix $(CURDIR)/,$(SHIM))' VALGRIND='$(VAL
 # These keep saved states in memory on purpose, also on nodes of a release that lacks `storage = false`.
 bench instructions instructions-http instructions-baseline: export PHUB_IN_MEMORY = 1
 run-upgrade/%: export PHUB_IN_MEMORY = 1
+# Likewise, their gateways may lack a secret.
+bench instructions instructions-http instructions-baseline: export PHUB_GATEWAY_TRUST_LOCAL = 1
+run-upgrade/%: export PHUB_GATEWAY_TRUST_LOCAL = 1
 
 # The files that run by default. .ci/select lists the parts.
 PART := $(if $(VALGRIND),valgrind,$(or $(SAN),$(call needed_by,test-all,usual),quick))

@@ -93,7 +93,7 @@ end
 ---@return demo.node
 function node_process.serve(short, file, join, cluster_size)
   local self, address = start(short, {
-    HERE .. "../../lua/bin/phub", "serve", HERE .. file, "--name", short, "--http", "127.0.0.1:0",
+    HERE .. "../../lua/bin/phub", "serve", HERE .. file, "--name", short, "--http", "127.0.0.1:0", "--trust-local",
     "--storage", directory .. "/" .. short, "--join", join, "--cluster-size", tostring(cluster_size),
   }, "\nServing [^\n]* at http://(%S+)\n")
   self.address = address

@@ -1,6 +1,6 @@
 -- Four in a row, with matchmaking, chat and a leaderboard. Start it, and open http://localhost:8080 in two windows:
 --
---   phub serve examples/game/game.lua --static examples/game/public
+--   phub serve examples/game/game.lua --static examples/game/public --trust-local
 --
 -- terminal.lua is another client. A player who stays away from a match, or does not move, loses it.
 local actor = require "phub.actor"

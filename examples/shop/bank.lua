@@ -1,4 +1,6 @@
 -- A mock of the shop's payment provider. Like a real one, its gateway runs a request once for each Idempotency-Key.
+--
+--   phub serve examples/shop/bank.lua --name bank --http 127.0.0.1:8090 --trust-local
 local actor = require "phub.actor"
 
 local Account = actor("account", {

@@ -1,7 +1,7 @@
 -- A shop. An order holds its goods until it is paid, from a wallet or by card, or until the hold expires.
 --
---   phub serve examples/shop/bank.lua --name bank --http 127.0.0.1:8090
---   phub serve examples/shop/shop.lua
+--   phub serve examples/shop/bank.lua --name bank --http 127.0.0.1:8090 --trust-local
+--   phub serve examples/shop/shop.lua --trust-local
 --   curl localhost:8080/stock/tea/add -d '{"quantity": 5}'
 --   curl localhost:8080/order/17/place -d '{"customer": "ann", "item": "tea", "quantity": 2}'
 --   curl localhost:8080/order/17/pay -d '{"card": "visa"}' -H 'Idempotency-Key: 1'

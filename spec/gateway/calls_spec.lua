@@ -191,8 +191,7 @@ describe("a gateway without a secret", function()
   setup(function() node = gateway.serve(gateway.APP) end)
   teardown(gateway.finish)
 
-  it("says that it is for development, and takes the user from Phub-User", function()
-    node.process:expect_error "for development"
+  it("takes the user from Phub-User", function()
     is_result({ name = "a", caller = "ann" }, node:post("/probe/a/who", nil, { ["phub-USER"] = "ann " }))
     is_error(403, "forbidden", node:get("/wallet/bob", { ["Phub-User"] = "ann" }))
     is_error(400, "bad_request", node:get("/wallet/bob", { ["Phub-User"] = "" }))

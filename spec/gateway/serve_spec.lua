@@ -65,9 +65,7 @@ describe("phub serve", function()
     process:signal "term"
     assert.same({ code = 143 }, process:wait(gateway.MS))
     assert.equal(1, select(2, process.out:gsub("curl", "")), process.out)
-    local rest, warnings = process.errors:gsub("[^\n]* is for development[^\n]*\n", "")
-    assert.equal(1, warnings)
-    require "spec.support.logs".assert_empty(rest)
+    require "spec.support.logs".assert_empty(process.errors)
   end)
 
   it("ends with one line if the storage or a port of -n is in use", function()

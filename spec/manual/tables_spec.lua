@@ -77,8 +77,10 @@ describe("the manual", function()
       local Lamp = actor("lamp", { public = { light = "" } })
       function Lamp:light() self.is_lit = true end
     ]])
-    local collector = gateway.serve(file)
-    local node = gateway.serve(file, { within = { "env", "OTEL_EXPORTER_OTLP_ENDPOINT=" .. collector.url } })
+    local args = { "--trust-local" }
+    local collector = gateway.serve(file, { args = args })
+    local node = gateway.serve(file, { args = args,
+      within = { "env", "OTEL_EXPORTER_OTLP_ENDPOINT=" .. collector.url } })
     assert.equal(200, (node:await_ready():post("/lamp/a/light", "{}")))
     local served = {}
     for name in node:metrics():gmatch "# TYPE (%S+)" do served[name] = true end

@@ -139,9 +139,18 @@ function Node:await_ready()
   return self
 end
 
+--- An example has to run with the command in its comment, as it does for a user.
+local function is_example(file) return file:find "^examples/" ~= nil end
+
+local function has_flag_in_comment(file, flag)
+  local command = folders.read(file):match("phub serve " .. file:gsub("%p", "%%%0") .. "[^\n]*")
+  return command and command:find(flag, 1, true)
+end
+
 --- Starts the node, also after it has ended.
 function Node:start()
   local env = { PHUB_GATEWAY_SECRET = self.secret or false }
+  if is_example(self.args[2]) then env.PHUB_GATEWAY_TRUST_LOCAL = false end
   self.process = gateway.phub(self.args, { env = env, within = self.within }, self.tree)
   self.process:expect("^Serving", gateway.MS)
   return self
@@ -189,7 +198,8 @@ end
 --- Runs `phub serve`.
 function gateway.serve(file, options)
   local storage = options and options.storage or folders.new()
-  return start(options or {}, function(http) return { "serve", file, "--http", http, "--storage", storage } end)
+  local flag = is_example(file) and has_flag_in_comment(file, "--trust-local") and "--trust-local" or nil
+  return start(options or {}, function(http) return { "serve", file, "--http", http, "--storage", storage, flag } end)
 end
 
 --- Runs `options.app` or gateway.APP with `phub run`. `options.gateway` and `options.hub` are fields of a table, in Lua.

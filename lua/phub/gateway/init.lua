@@ -75,10 +75,6 @@ function gateway.start(options)
   if not server then return nil, err end
   running[server] = config
   oidc.start()
-  if not config.secrets and settings.warns_of_development then
-    core.log("warn", ("the gateway at %s is for development: without %s, it trusts every local request"):format(
-      server.address, VARIABLE))
-  end
   local function stop()
     admission.stop(server, config, GRACE_MS)
     running[server] = nil

@@ -20,6 +20,7 @@ local view = require "phub.gateway.live.view"
 ---@field static? string  a directory whose files are served without a token
 ---@field spa? boolean  unknown paths get the index.html of `static`, for a single-page application
 ---@field dev? boolean  puts the text of an error into its 500, and serves only local requests, even with a secret
+---@field trust_local? boolean  without a secret, trusts every local request; default: PHUB_GATEWAY_TRUST_LOCAL=1
 ---@field timeout? integer  ms to wait for a result; default 10000
 ---@field io_timeout? integer  ms for which a transfer may make no progress; default 30000
 ---@field client_heartbeat? integer  ms between the heartbeats for phub's clients; default 2000
@@ -46,11 +47,13 @@ local view = require "phub.gateway.live.view"
 
 local MIN_SECRET = 32
 local VARIABLE = "PHUB_GATEWAY_SECRET"
+local NEEDS_SECRET = "a gateway needs a secret: set " .. VARIABLE .. " to the output of `openssl rand -hex 32`. " ..
+  "If no proxy forwards to it, it can trust every local request instead: use --dev or --trust-local " ..
+  "(in gateway.start, the option dev or trust_local), or set PHUB_GATEWAY_TRUST_LOCAL=1"
 
 local settings = {
   VARIABLE = VARIABLE,
   default_secret = nil, ---@type string?  set by phub.testing, for an environment without a secret
-  warns_of_development = true, -- false if another node of the same command does that
 }
 
 local DEFAULTS = { listen = "127.0.0.1:8080" } ---@type table<string, any>
@@ -64,6 +67,7 @@ local RULES = {
   budgets = schema.table,
   spa = schema.boolean,
   dev = schema.boolean,
+  trust_local = schema.boolean,
   reuse_port = schema.boolean,
 }
 for name, option in pairs(limit_options) do
@@ -117,6 +121,15 @@ function settings.read_audience(given)
   return given or (os.getenv "PHUB_GATEWAY_AUDIENCE" or ""):match "^%s*(.*%S)"
 end
 
+--- A proxy that runs as the node's user makes every visitor local, and no request shows that. So somebody has to choose.
+---@param options phub.gateway.options
+---@return boolean
+local function may_lack_secret(options)
+  if options.dev or core.is_simulated then return true end
+  if options.trust_local ~= nil then return options.trust_local end
+  return os.getenv "PHUB_GATEWAY_TRUST_LOCAL" == "1"
+end
+
 ---@param options phub.gateway.options
 ---@return phub.gateway.config?, phub.error?
 function settings.configure(options)
@@ -138,9 +151,12 @@ function settings.configure(options)
   config.liveness = liveness.new(config.client_heartbeat, config.client_timeout)
   config.is_dev, config.is_local = options.dev == true, options.dev or not forms
   if config.is_dev or once.has_rehearsals() then view.warn_of_calls() end
-  if not config.is_local or access.is_loopback(config.listen) then return config end
-  if config.is_dev then return core.refuse("invalid_option", "listen", "development mode serves only loopback") end
-  return core.refuse("invalid_option", "listen", "an address other than loopback needs a secret in " .. VARIABLE)
+  if config.is_local and not access.is_loopback(config.listen) then
+    if config.is_dev then return core.refuse("invalid_option", "listen", "development mode serves only loopback") end
+    return core.refuse("invalid_option", "listen", "an address other than loopback needs a secret in " .. VARIABLE)
+  end
+  if not (forms or may_lack_secret(options)) then return core.refuse("invalid_option", "secret", NEEDS_SECRET) end
+  return config
 end
 
 return settings

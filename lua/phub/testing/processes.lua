@@ -32,6 +32,7 @@ function Processes:begin(i)
   node.answers = assert(io.popen(table.concat({
     "exec env", UNSET_VERSIONED_PATHS,
     "PHUB_IN_MEMORY=1", -- as on simulated nodes, a test needs no storage
+    "PHUB_GATEWAY_TRUST_LOCAL=1", -- and no secret
     "PHUB_LOG=debug LUA_PATH=" .. shell_word(package.path), "LUA_CPATH=" .. shell_word(package.cpath),
     "XDG_RUNTIME_DIR=" .. shell_word(self.folder), shell_word(self.lua), "-e", shell_word(MAIN),
     "<", shell_word(requests), "3>&1 >&2 2>>", shell_word(requests .. ".log"),

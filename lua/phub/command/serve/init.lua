@@ -8,6 +8,7 @@ local run = require "phub.command.run"
 
 local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"
 local HOSTS, DATABASES = "allow-host", "allow-database"
+local TRUST_LOCAL = "trust-local"
 
 local LIMIT_FLAGS = {} ---@type table<string, string>  by the name of the gateway's option
 for name in pairs(limit_options) do LIMIT_FLAGS[name] = name:gsub("_", "-") end
@@ -67,6 +68,7 @@ local function gateway_options(given)
   options.spa = given.spa
   options.budgets = budgets
   options.dev = given.dev
+  options.trust_local = given[TRUST_LOCAL]
   options.reuse_port = given[REUSE]
   for name, flag in pairs(LIMIT_FLAGS) do options[name] = math.tointeger(tonumber(given[flag] or "")) or given[flag] end
   return options
@@ -85,7 +87,6 @@ local function start_serving(given)
   if given.dev then require "phub.once".enable_rehearsals() end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
-  require "phub.gateway.settings".warns_of_development = is_first_node()
   local gateway, err = phub.gateway.start(gateway_options(given))
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
   require "phub.hub.readiness".end_loading()
@@ -245,6 +246,7 @@ local function serve(given)
       local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
       local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
         dev = given.dev, spa = given.spa, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
+      flags[TRUST_LOCAL] = given[TRUST_LOCAL]
       flags[HOSTS] = given[HOSTS]
       flags[DATABASES] = given[DATABASES]
       for _, flag in pairs(LIMIT_FLAGS) do flags[flag] = given[flag] end
@@ -260,6 +262,7 @@ local options = {
   spa = { help = "serve the index.html of --static for unknown paths, for a single-page application" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
   dev = { help = "--reload, a console, rehearse and print each method, show errors, and serve only this machine" },
+  [TRUST_LOCAL] = { help = "without a secret, trust every request from this machine; never behind a proxy" },
   [HOSTS] = { value = "HOST", several = true, help = "let phub.http reach only this host; may be repeated" },
   [DATABASES] = { value = "TARGET", several = true,
     help = "let phub.sql reach only this HOST:PORT/NAME; needed with --allow-host" },
@@ -278,7 +281,7 @@ return {
   notes = [[
 Starts a node as phub run does, runs FILE, and then starts its actors and a gateway:
   phub serve auction.lua --static public --dev
-Without PHUB_GATEWAY_SECRET (at least 32 bytes), the gateway is for development, and serves only local requests.
+The gateway needs PHUB_GATEWAY_SECRET (at least 32 bytes), or else --dev or --trust-local, for only local requests.
 PHUB_GATEWAY_SECRET_FILE may name a file with it. PHUB_GATEWAY_SECRET_2 and PHUB_COOKIE_2 are accepted too.
 With a secret and without --dev, a new storage needs --storage.
 With -n, the nodes use consecutive ports, and each has a subdirectory of the storage. With --join, they need --zone.]],
