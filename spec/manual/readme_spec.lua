@@ -72,6 +72,10 @@ describe("README.md", function()
       "apt-get update && apt-get install -y make", "make install", "make", 'eval "$(make env)"',
       ("luarocks --lua-version 5.4 --local make rockspec/phub-%s-1.rockspec"):format(require "phub.core".version),
       'eval "$(luarocks --lua-version 5.4 path)"', -- install_spec
+      -- package_spec compares these with the libraries that the module needs.
+      "apt-get install lua5.4 libcurl4 libedit2 libglib2.0-0 libjansson4 libmicrohttpd12 " ..
+        "libmimalloc2.0 libpq5 libsqlite3-0 \\",
+      "  libssl3 libuv1 libwslay1 libxxhash0 ca-certificates tzdata libjs-dygraphs",
     }, commands(folders.read "doc/installation.md"))
   end)
 
