@@ -324,6 +324,7 @@ describe("phub serve", function()
       { 2, "%-%-join needs", "--join", "127.0.0.1:" .. taken }, { 2, "%-%-cluster%-size", "--cluster-size", "0" },
       { 2, "%-%-static: a directory", "--static", file }, { 1, "%-%-http: cannot listen", "--http", tostring(taken) },
       { 1, ".* declares no actor type", text = "" },
+      { 2, '%-%-storage: "~" is not expanded', "-n", "2", "--storage", "~" },
       { 1, ".* calls actor.start", text = COUNTER .. 'require "phub.actor".start()' },
     } do
       folders.write(file, case.text or COUNTER)

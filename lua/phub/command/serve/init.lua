@@ -177,6 +177,11 @@ local function complete(given)
     if not allowed_databases.normalize(target) then return "--allow-database: HOST:PORT/NAME expected" end
   end
   if given.storage == "" then return "--storage: a directory or a PostgreSQL URL expected" end
+  if not is_database(given.storage) then
+    local path, problem = require "phub.hub.storage_path".resolve(given.storage)
+    if not path then return "--storage: " .. problem end
+    given.storage = path
+  end
   if given[SIZE] and not given[SIZE]:find "^[1-9]%d?%d?$" then return "--cluster-size: 1 to 999 expected" end
   if given.join and not given[SIZE] and not is_database(given.storage) then
     return "--join needs --cluster-size, the number of nodes in the cluster, unless the storage is PostgreSQL"
