@@ -247,6 +247,8 @@ return {
     name = "lost_states", severity = "critical", allows_stop = true,
     advice = "The nodes' logs have details. Restore a backup, or keep what is left with `phub verify --accept-loss`.",
     find = function(facts, report)
+      local losses = core.hub_database_losses(facts.hub) or 0
+      if losses > 0 then return report { count = losses, text = "its database has lost acknowledged writes" } end
       local status = core.hub_verification(facts.hub)
       if not status or status.unaccepted_losses == 0 then return end
       table.sort(status.lost_children)

@@ -193,6 +193,7 @@ uint64_t ph__watch_run(ph_hub *h) {
   if (ph_now(h->env) < w->survey_at) return w->survey_at;
   if (!w->surveys) ph_hub_query(h, &w->survey);
   w->surveys = true;
+  ph__audit_read_losses(h);
   if (!ph_list_empty(&h->session->claims)) ph__marks_look(h);
   return w->survey_at = ph_due(h->env, SURVEY_MS);
 }

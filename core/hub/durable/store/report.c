@@ -42,6 +42,15 @@ void ph__report_lost(ph_hub *h, const ph_row *r) {
             h->id, (int)r->id_len, r->id);
 }
 
+void ph__report_lost_commits(ph_hub *h) {
+  h->stats.lost_states++;
+  call_hook(h, NULL, "commits_lost");
+  ph_logf(h->env, PH_LOG_ERROR,
+          "hub %s: its database has lost acknowledged writes of this node, as after a failover to "
+          "a standby that lagged. Children continue from the states that it has",
+          h->id);
+}
+
 void ph__report_remains(ph_hub *h, const ph_row *r) {
   ph_logf(h->env, PH_LOG_ERROR,
           "hub %s: child %.*s cannot start, because all of its copies have damaged records. "

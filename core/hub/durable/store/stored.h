@@ -70,6 +70,7 @@ void ph__release_records(ph_hub *h, ph_keyed *k); /* as ph__keyed_clear; many ar
 void ph__sweeps_end(ph_hub *h);
 
 /* ---- report.c */
+void ph__report_lost_commits(ph_hub *h);          /* of a database */
 void ph__report_lost(ph_hub *h, const ph_row *r); /* r NULL: states of any child may be */
 void ph__report_dropped(ph_hub *h, const ph_row *r, const ph_bytes *state, const char *why);
 void ph__report_remains(ph_hub *h, const ph_row *r);

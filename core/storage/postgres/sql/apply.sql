@@ -67,6 +67,11 @@ begin
       if found then outcome := 1; end if;
     elsif kinds[i] = -1 then
       outcome := phub.take(h, me, ids[i], ns[i], a_bytes[i], b_bytes[i]);
+    elsif kinds[i] = -2 then
+      outcome := phub.audit(h, ns[i], ms[i]);
+    elsif kinds[i] = -3 then -- ACCEPT
+      delete from phub.loss where hub = h and number <= ns[i];
+      outcome := 1;
     elsif kinds[i] = 12 then
       outcome := phub.close(h, ns[i], ms[i]);
     elsif kinds[i] = 19 then

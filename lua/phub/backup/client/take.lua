@@ -74,6 +74,7 @@ local function write_file(remote, workspace, pause_ms)
   local summary, failure
   if remote.plan.has_database then
     summary, failure = read_database(remote, writer, opened)
+    if summary then summary, failure = gaps.find_in_database(remote.link, remote.plan.hub, summary) end
   else
     summary, failure = read_directories(remote, writer, workspace)
   end

@@ -75,6 +75,18 @@ function gaps.find(link, hub, summary, ruined)
   return summary
 end
 
+--- The same for a backup of a database.
+---@param link phub.command.link
+---@param hub string
+---@param summary phub.backup.summary
+---@return phub.backup.summary?, phub.error?
+function gaps.find_in_database(link, hub, summary)
+  local survey, err = link:ask({ "verify", hub }, SURVEY_MS)
+  if not survey then return nil, err end
+  if survey.databases and survey.databases[1] then summary.gaps = { { kind = "lost" } } end
+  return summary
+end
+
 --- Adds the children whose sealed keys are damaged in the file.
 ---@param summary phub.backup.summary
 ---@param damaged table<string, true>

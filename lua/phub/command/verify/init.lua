@@ -9,9 +9,9 @@ local POLL_MS, PROGRESS_MS = 100, 1000
 local LOSS = "children may have lost acknowledged writes. See phub status. Restore a backup or use --accept-loss"
 local ABSENCE = "not verified. Start the node, or name it with --without if you are replacing or removing it"
 
----@alias phub.verify.outcome "intact"|"repaired"|"skipped"|"damaged"|"loss"|"absent"|"unknown"
+---@alias phub.verify.outcome "intact"|"repaired"|"accepted"|"skipped"|"damaged"|"loss"|"absent"|"unknown"
 
-local IS_SUCCESS = { intact = true, repaired = true, skipped = true }
+local IS_SUCCESS = { intact = true, repaired = true, accepted = true, skipped = true }
 
 ---@class phub.verify.result
 ---@field node string
@@ -140,6 +140,19 @@ local function add_unverified(results, survey)
 end
 
 ---@param results phub.verify.result[]
+---@param databases phub.verification.database[]
+local function add_databases(results, databases)
+  for _, status in ipairs(databases) do
+    local result = { node = status.node, hub = status.hub, outcome = "accepted" }
+    if status.unaccepted_losses > 0 then
+      result.outcome = "loss"
+      result.detail = LOSS
+    end
+    table.insert(results, result)
+  end
+end
+
+---@param results phub.verify.result[]
 ---@param node? string
 local function excuse_absence(results, node)
   for _, result in ipairs(results) do
@@ -180,6 +193,7 @@ local function verify_cluster(given, patience_ms)
     note_loss(job, status_of(last, job) or job.last)
     results[i] = job.result
   end
+  add_databases(results, survey.databases or {})
   add_unverified(results, survey)
   excuse_absence(results, given.without)
   if not results[1] then
