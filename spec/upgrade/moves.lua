@@ -12,11 +12,12 @@ local OLD_ENVIRONMENT = {
 }
 local WAIT_MS = 60000
 
--- A callback that is told to `work` lasts until some time after the child's move has begun.
+-- A callback that is told to `work` lasts until some time after the child's move has begun. The move of a
+-- durable child may wait for the callback, so `room.deadline` ends that too.
 local SETUP = [=[
   local migration = ...
   local process, gen_server = phub.process, phub.gen_server
-  local room = { terminate_ms = 0 }
+  local room = { terminate_ms = 0, deadline = math.huge }
   function room.start(id, traps) return gen_server.start_link(room, { id = id, traps = traps }) end
   function room.init(args)
     process.trap_exit(args.traps)
@@ -37,7 +38,7 @@ local SETUP = [=[
     if request == "cancel" then return gen_server.cancel_timer "day" end
     assert(request == "work")
     room.is_working = true
-    while phub.get_pid("h", state.id) do process.sleep(10) end
+    while phub.get_pid("h", state.id) and process.now() < room.deadline do process.sleep(10) end
     process.sleep(100)
     state.count = state.count + 1
     return true
@@ -116,9 +117,15 @@ local BUSY_DURABLE_CHILD = [[
   room.is_working = false
   phub.process.spawn(function()
     while not room.is_working do phub.process.sleep(5) end
+    room.deadline = phub.process.now() + 1000
     room.move(id, to)
   end)
   assert(room.call(id, "work"))
+  room.deadline = math.huge
+  repeat
+    phub.process.sleep(5)
+    local pid = phub.get_pid("h", id)
+  until pid and pid.node == to
   assert(room.call(id, "get").count == 1, "the last callback is not saved") ]]
 
 local STOP_BY_ID = [[
