@@ -40,6 +40,7 @@ local BINDING = { "context", "values", "preempt", "process", "arguments", "stora
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
 local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/once.h"] = true, ["hub/state.h"] = true,
   ["hub/news.h"] = true,
+  ["hub/conversion.h"] = true,
   ["hub/release.h"] = true, ["hub/rows.h"] = true, ["hub/stats.h"] = true, ["hub/strategy.h"] = true,
   ["hub/database.h"] = true, ["hub/memdb.h"] = true, ["hub/fields.h"] = true, ["hub/find.h"] = true,
   ["hub/backup.h"] = true, ["hub/verify.h"] = true, ["hub/uptime.h"] = true, ["hub/memory.h"] = true,

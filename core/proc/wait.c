@@ -196,7 +196,8 @@ void ph__waiter_forget(ph_waiter *w) {
 /* ---- calls --------------------------------------------------------------------------------- */
 
 static int check_call(const ph_waiter *w, const ph_msg *m) {
-  bool call = m->cls == PH_C_CALL || m->cls == PH_C_STOP || ph_msg_hands_over(m);
+  bool call =
+      m->cls == PH_C_CALL || m->cls == PH_C_STOP || m->cls == PH_C_SAVE || ph_msg_hands_over(m);
   return w->state == PH_W_IDLE && call ? 0 : PH_EINVAL;
 }
 

@@ -344,24 +344,3 @@ describe("a new spec", function()
     assert.equal("timeout", err.code)
   end)
 end)
-
-describe("a durable spec that meets a plain child", function()
-  local uses = {
-    call = function(spec) return phub.call("h", spec, 1) end,
-    cast = function(spec) return phub.send("h", spec, 1) end,
-    start = function(spec) return (phub.start_child("h", spec)) end,
-    ["start without check_existing"] = function(spec) phub.start_child("h", spec, { check_existing = false }) end,
-  }
-  for name, use in pairs(uses) do
-    it("gets one warning: " .. name, function()
-      local cluster <close> = new_cluster()
-      cluster[1]:run(open)
-      for _, id in ipairs { "w", "static", "static", "static" } do
-        cluster[1]:run(use, { id = id, start = { "wallet", "start", { "EUR" } }, durable = true })
-        cluster:sleep(2000)
-      end
-      assert.equal(1, select(2, cluster:log():gsub("is used with a durable spec", "")))
-      assert.matches("warn: hub h: child static is used with a durable spec", cluster:log())
-    end)
-  end
-end)

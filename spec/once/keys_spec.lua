@@ -157,8 +157,9 @@ describe("a call with a key", function()
       assert.equal("invalid_option", err.code)
       return err.message
     end
+    local plain_spec = once.spec("plain", { exactly_once = false, durable = false })
     assert.matches("add durable = true", refusal(phub.call, "plain", { key = "k" }))
-    assert.matches("add durable = true", refusal(phub.call, once.spec("plain"), { key = "k" }))
+    assert.matches("add durable = true", refusal(phub.call, plain_spec, { key = "k" }))
     assert.matches("use call", refusal(phub.cast, "a", { key = "k" }))
     for _, key in ipairs { "", 17, false, ("k"):rep(256) } do
       assert.matches("1 to 255 bytes", refusal(phub.call, "a", { key = key }))

@@ -300,8 +300,23 @@ int ph_spec_placed(ph_specs *ss, const ph_spec *s, const void *nodes, size_t n, 
   return with(ss, s, "nodes", nodes, n, out);
 }
 
+/* The spec without its field `durable`. */
+static int without_durable(ph_specs *ss, const ph_spec *s, ph_spec **out) {
+  const char *key;
+  ph_buf b;
+  ph_buf_init(&b, ss->env);
+  w_plain(&b, s);
+  int err = b.oom ? PH_ENOMEM : ph_spec_get(ss, ph_buf_at(&b), ph_buf_size(&b), out, &key);
+  ph_buf_deinit(&b);
+  return err;
+}
+
 int ph_spec_durable(ph_specs *ss, const ph_spec *s, ph_spec **out) {
-  return with(ss, s, "durable", "\xc3", 1, out);
+  ph_spec *plain = NULL;
+  int err = s->has_durable ? without_durable(ss, s, &plain) : 0;
+  if (!err) err = with(ss, plain ? plain : s, "durable", "\xc3", 1, out);
+  ph_spec_unref(ss, plain);
+  return err;
 }
 
 void ph_w_spec(ph_buf *b, const ph_spec *s) {

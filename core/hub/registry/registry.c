@@ -201,7 +201,8 @@ int ph__number_compare(const ph_hub *h, ph_number a, ph_number b) {
 int ph__row_compare(const ph_hub *h, const ph_intent *a, const ph_intent *b) {
   int c;
   if (ph_number_eq(a->num, b->num)) {
-    c = by_number(a->clock, b->clock);
+    c = a->spec->durable - b->spec->durable; /* a child never becomes plain again */
+    if (!c) c = by_number(a->clock, b->clock);
     return c ? c : by_node(h, a->writer, b->writer);
   }
   if (a->proposed && b->proposed) return -ph__number_compare(h, a->num, b->num);
@@ -294,6 +295,7 @@ int ph__intent_add(ph_hub *h, ph_row *r, const ph_intent *in) {
   if (!x) return PH_ENOMEM;
   x->confirmed = confirmed;
   x->is_new = old ? old->is_new : !in->confirmed;
+  x->is_converted = old && (old->is_converted || old->spec->durable != in->spec->durable);
   x->unrun = old ? old->unrun : in->unrun && !r->facts;
   if (h->env->note && !old && in->writer != PH_SELF && !h->sys->nodes[in->writer]->peer)
     ph__note(h, "a start is learnt whose writer is not in view", r);

@@ -43,10 +43,10 @@ typedef struct ph_intent {
       proposed : 1;    /* a static child's: yields to any stop, and to a start that was asked for */
   uint32_t tagged : 1; /* a ph_tagged follows */
   uint32_t waited : 1; /* see `awaits_others` in reconcile.c */
-  uint32_t warned : 1; /* see ph_hub_expect_durable */
-  uint32_t left : 1;   /* its child has moved away from this node: drain.c */
-  uint32_t unrun : 1;  /* this node has heard of it as it was accepted, and has never seen it run */
-  uint32_t awake : 1;  /* this node has seen it run, and not asleep since */
+  uint32_t is_converted : 1; /* it was plain, and a holder may not know: hub/conversion.h */
+  uint32_t left : 1;         /* its child has moved away from this node: drain.c */
+  uint32_t unrun : 1; /* this node has heard of it as it was accepted, and has never seen it run */
+  uint32_t awake : 1; /* this node has seen it run, and not asleep since */
   uint32_t is_active : 1;      /* it has run or was called since this node last saw it asleep */
   uint32_t tried_stand_in : 1; /* since it last ran: see ph__choose_holder */
   uint32_t

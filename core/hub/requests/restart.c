@@ -116,7 +116,10 @@ int ph_hub_restart(ph_hub *h, const char *id, size_t len) {
 /* NULL: the spec may replace that of the intent */
 static const char *spec_refusal(const ph_intent *in, const ph_spec *spec) {
   if (in->proposed) return "the spec of a static child changes with child_specs";
-  if (in->spec->durable != spec->durable) return "a restart cannot change `durable`";
+  if (in->spec->durable && !spec->durable) return "a restart cannot remove `durable`";
+  /* The host converts the child first (hub/conversion.h), unless it runs phub 0.9. */
+  if (!in->spec->durable && spec->durable)
+    return "a restart cannot add `durable` during an upgrade";
   if (in->spec->exactly_once && !spec->exactly_once)
     return "a restart cannot remove `exactly_once`";
   return NULL;

@@ -1,6 +1,7 @@
 -- Restarts on demand, for phub/hub/functions.lua. Each node that has an instance of the child is asked in turn to
 -- restart it (core/hub/requests/restart.c), so replicas are never all down at once.
 local ask = require "phub.peer.ask"
+local conversion = require "phub.hub.conversion"
 local core = require "phub.core"
 local departures = require "phub.strategy.departures"
 local existence = require "phub.hub.existence"
@@ -163,6 +164,19 @@ local function missed_replica(nodes, done, leavers)
   end
 end
 
+--- If only the new spec is durable, the child first saves its state, with which the next instance begins.
+---@param hub_id string
+---@param id string
+---@param spec phub.new_spec
+---@param deadline number
+---@return phub.error?
+local function convert(hub_id, id, spec, deadline)
+  if core.once_kind(hub_id, id) ~= "plain" then return nil end
+  local err = spec:prepare()
+  if err or not spec.final.durable then return err end
+  return (select(2, conversion.await(hub_id, id, math.max(deadline - core.now(), 0))))
+end
+
 ---@param hub_id string
 ---@param id string
 ---@param spec? phub.new_spec
@@ -171,6 +185,8 @@ end
 local function restart_all(hub_id, id, spec, deadline)
   local problem = existence.await(hub_id, id, deadline)
   if problem then return nil, spec and spec:prepare() or problem end -- an invalid spec is the more useful error
+  problem = spec and convert(hub_id, id, spec, deadline)
+  if problem then return nil, problem end
   local first_holders = holders(hub_id, id)
   local candidates = first_holders
   local leavers = monitors.leavers()

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hubs/conversion.h"
 #include "hubs/hubs.h"
 #include "hubs/in_memory.h"
 #include "proc/supervisor.h"
@@ -234,6 +235,7 @@ void lph_hub_host(lph_ctx *ctx, ph_hub_host *out) {
   out->waiting = lph_children_waiting;
   out->is_idle = lph_server_is_idle;
   out->is_in_callback = lph_server_is_in_callback;
+  out->convert = lph_convert_in_background;
   out->event = lph_hook_event;
 }
 
@@ -312,6 +314,7 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_save_functions);
   lph_setfuncs(ctx, L, lph_in_memory_functions);
   lph_setfuncs(ctx, L, lph_hook_functions);
+  lph_setfuncs(ctx, L, lph_conversion_functions);
   lph_setfuncs(ctx, L, lph_history_functions);
   lph_setfuncs(ctx, L, lph_ring_functions);
   lph_setfuncs(ctx, L, lph_answer_functions);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "hub/state.h"
+#include "process/conversion.h"
 #include "process/gate.h"
 #include "process/handover.h"
 #include "process/migrate.h"
@@ -176,6 +177,7 @@ static void take_state(lua_State *L, lph_task *t, int idx) {
 /* What is to outlive this instance is at idx. Nobody may hear of a state that is not kept. */
 static void save(lua_State *L, lph_task *t, int idx) {
   char path[LPH_PATH] = "state";
+  if (lph_is_conversion(t->request) && !lph_convert(L, t, idx)) return;
   t->proc->unsaved = lph_save(L, t->proc, idx, path, sizeof path) != 0;
   if (!t->proc->unsaved) return;
   ph_bytes_unref(t->ctx->env, t->stop);
@@ -422,6 +424,8 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
     return false;
   } else if (failed(status) && ph_msg_hands_over(t->request)) {
     handover_raised(L, t, status);
+  } else if (failed(status) && lph_is_conversion(t->request) && !lp->p->saves) {
+    lph_conversion_raised(L, t, status);
   } else if (failed(status)) {
     check_failed_state(L, t);
     t->stop = reason_of_failure(L, t, status);

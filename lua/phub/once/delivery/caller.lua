@@ -112,7 +112,8 @@ local function checking(call, options)
   return function(hub, target, envelope, timeout)
     local kind, err = values.kind_of(hub, target, timeout)
     if not kind then return nil, err end
-    if kind == "plain" then return { plain = true } end
+    local becomes_durable = type(target) == "table" and target.durable
+    if kind == "plain" and not becomes_durable then return { plain = true } end
     if others then others.timeout = timeout end
     return call(hub, target, envelope, others or timeout)
   end
