@@ -45,6 +45,8 @@ local function read_one(name)
   return { text = files[path], source = variable .. ": " .. path, path = path }
 end
 
+secret_variables.read_one = read_one
+
 --- A further value that is empty counts as unset, so that a deployment can keep its variable between rotations.
 ---@param name string
 ---@return phub.secret_value[]?  the value in use comes first; empty if there is none

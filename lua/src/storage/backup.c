@@ -13,6 +13,7 @@
 #include "context/context.h"
 #include "hub/backup.h"
 #include "storage/identity.h"
+#include "storage/password.h"
 #include "storage/postgres/libpq.h"
 #include "storage/sqlite/database.h"
 #include "storage/storage.h"
@@ -433,4 +434,5 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"lock_file", lock_file},
                                          {"storage_directory", storage_directory},
                                          {"storage_identity", lph_storage_identity},
+                                         {"storage_has_password", lph_storage_has_password},
                                          {NULL, NULL}};

@@ -233,6 +233,11 @@ end
 ---@return integer
 local function run(given)
   if given.only then return require "phub.command.restore.actors"(given) end
+  if given.storage then
+    local place, problem = require "phub.command.base.storage_argument".read_option(given.storage)
+    if problem then return command.misused(problem) end
+    given.storage = place
+  end
   if given.storage == "" then return command.misused "--storage: a directory or a PostgreSQL URL expected" end
   if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
   local request = points.request(given)
@@ -289,7 +294,7 @@ Of an archive, the command takes the newest point, or the last one that is not a
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
-    storage = { value = "PLACE", help = "fill this directory or PostgreSQL URL, which no node uses yet" },
+    storage = { value = "PLACE", help = "fill this directory, PostgreSQL URL or env:NAME, which no node uses yet" },
     only = { value = "ID|TYPE|LIST", several = true, takes_rest = true,
       help = "restore only these actors, and those that follow" },
     ["dry-run"] = { help = "show the point and what would run again, and change nothing" },

@@ -5,6 +5,7 @@ local command = require "phub.command"
 local limit_options = require "phub.gateway.base.limit_options"
 local out = require "phub.command.base.print"
 local run = require "phub.command.run"
+local storage_argument = require "phub.command.base.storage_argument"
 
 local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"
 local HOSTS, DATABASES = "allow-host", "allow-database"
@@ -158,6 +159,17 @@ end
 
 -- ---- the command ---------------------------------------------------------------------------------
 
+--- Replaces `env:NAME` by its value. The nodes of -n get the argument as it was written.
+---@param given table
+---@return string? problem
+local function read_storage(given)
+  given.storage_argument = given.storage or storage_argument.default()
+  if not given.storage_argument then return nil end
+  local problem
+  given.storage, problem = storage_argument.read_option(given.storage_argument)
+  return problem
+end
+
 --- Fills in the defaults.
 ---@param given table
 ---@return string? problem
@@ -238,7 +250,8 @@ end
 ---@param given table
 ---@return integer?
 local function serve(given)
-  local problem = complete(given) or check_storage(given) or check_default_storage(given) or check_zone(given)
+  local problem = read_storage(given) or complete(given)
+  problem = problem or check_storage(given) or check_default_storage(given) or check_zone(given)
   if problem then return command.misused(problem) end
   if not given.n then -- this OS process becomes the node
     require "phub.core".raise_files_limit()
@@ -248,7 +261,7 @@ local function serve(given)
     name = "serve",
     load = function() return load_program(given) end,
     node_options = function(index)
-      local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
+      local storage = is_database(given.storage) and given.storage_argument or subdirectory(given.storage, index)
       local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
         dev = given.dev, spa = given.spa, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
       flags[TRUST_LOCAL] = given[TRUST_LOCAL]
@@ -262,7 +275,8 @@ end
 
 local options = {
   http = { value = "ADDRESS", help = "the gateway's address (default: 127.0.0.1:8080)" },
-  storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default, for development: FILE.data)" },
+  storage = { value = "PLACE",
+    help = "a directory, a PostgreSQL URL or env:NAME (default: PHUB_STORAGE; for development: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
   spa = { help = "serve the index.html of --static for unknown paths, for a single-page application" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
