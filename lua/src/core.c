@@ -106,9 +106,6 @@ void lph_context_end(lph_ctx *ctx) {
   ph_free(ctx->env, ctx->connects);
   ph_free(ctx->env, ctx->owed);
   lph_status_free(ctx->status);
-  lph_history *history = ctx->history;
-  ctx->history = NULL;
-  lph_history_free(history);
   ph_env env = *ctx->env;
   ph_rt_free(ctx->rt); /* the processes' records go with it */
   lph_fds_free(ctx->fds, &env);

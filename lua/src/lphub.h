@@ -25,7 +25,6 @@
 typedef struct lph_ctx lph_ctx;
 typedef struct lph_task lph_task;
 typedef struct lph_proc lph_proc;
-typedef struct lph_history lph_history;
 
 __attribute__((visibility("default"))) int luaopen_phub_core(lua_State *L);
 /* Frees all that C holds, as lua_close does. No Lua code of this state may run any more. */

@@ -1,14 +1,10 @@
--- What three idle nodes take: CPU, and bytes between them; and CPU while somebody looks at the status page.
-local http = require "socket.http"
+-- What three idle nodes take: CPU, and bytes between them.
 local uv = require "luv"
-local free_ports = require "spec.support.free_ports"
 local os_process = require "spec.support.os_process"
 local measure = require "spec.bench.measure"
 
 local CHILDREN = 10000
 local MOST_CPU, MOST_BYTES = 0.5, 2048 -- percent, bytes a second; a node
-local MOST_PAGE = 1                    -- percent
-local PAGE_MS = 2000                   -- as lua/phub/inspect/status_page.lua
 
 -- The inodes of a process's sockets. (ss could tell the process itself, but looks through all that run.)
 local function sockets(pid)
@@ -55,23 +51,6 @@ local function cpu_of(pids, seconds, fn)
   return cpu
 end
 
-local function page(b, c, pids, n, seconds)
-  local port = free_ports(1)[1]
-  c[1]:eval_within(60000, [[return require "phub.inspect.status".start({ listen = ... }, 60000)]], "127.0.0.1:" .. port)
-  rest(c, seconds)
-  local cpu = cpu_of(pids, seconds, function()
-    for _ = 1, seconds * 1000 // PAGE_MS do
-      for _, path in ipairs { "state", "children?find=&hub=&node=" } do
-        assert(http.request(("http://127.0.0.1:%d/%s"):format(port, path)))
-      end
-      uv.sleep(PAGE_MS)
-    end
-  end)
-  b:row { key = "page_cpu", what = "an open status page: CPU of its node", nodes = 3, n = n, unit = "%",
-    value = cpu[1], runs = cpu, seconds = seconds }
-  return cpu[1]
-end
-
 local function idle(b, n, seconds)
   local c = b:cluster(3)
   local pids, bytes, most = {}, 0, 0
@@ -85,22 +64,19 @@ local function idle(b, n, seconds)
     local rate = (sent_after[pid] - sent_before[pid]) / seconds
     bytes, most = bytes + rate, math.max(most, rate)
   end
-  local watched = page(b, c, pids, n, seconds)
   b:close(c, n)
   b:row { key = "idle_cpu", what = "idle: CPU, busiest node", nodes = 3, n = n, unit = "%",
     value = math.max(table.unpack(cpu)), runs = cpu, seconds = seconds }
   b:row { key = "idle_bytes", what = "idle: bytes between all nodes", nodes = 3, n = n,
     unit = "bytes/s", value = bytes, seconds = seconds }
-  return math.max(table.unpack(cpu)), most, watched
+  return math.max(table.unpack(cpu)), most
 end
 
 return function(b)
   for _, n in ipairs(b.sizes) do
     local seconds = not b.full and 10 or n == CHILDREN and 60 or 30
-    local cpu, bytes, watched = idle(b, n, seconds)
+    local cpu, bytes = idle(b, n, seconds)
     b:check(("an idle node of three with %d children uses at most %.1f %% CPU and sends 2 KB/s"):format(n,
       MOST_CPU), cpu <= MOST_CPU and bytes <= MOST_BYTES, ("%.2f %%, %.0f bytes/s"):format(cpu, bytes))
-    b:check(("an open status page takes less than %d %% CPU with %d children"):format(MOST_PAGE, n),
-      watched < MOST_PAGE, ("%.2f %%"):format(watched))
   end
 end

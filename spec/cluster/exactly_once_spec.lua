@@ -1,6 +1,5 @@
--- exactly_once as its users meet it on real nodes: the command and the status page.
+-- exactly_once as its users meet it on real nodes: the command and the metrics.
 local http = require "socket.http"
-local browser = require "spec.support.browser"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local free_ports = require "spec.support.free_ports"
@@ -22,7 +21,7 @@ describe("a suspended child", function()
     return p.out .. p.errors
   end
 
-  it("shows in phub why, the metrics and the page, and phub abandon frees it", function()
+  it("shows in phub why and the metrics, and phub abandon frees it", function()
     local port = free_ports(1)[1]
     c = cluster.start(1, { hub = HUB, node = ('{ status = "127.0.0.1:%d" }'):format(port) })
     c[1]:eval [[
@@ -42,20 +41,8 @@ describe("a suspended child", function()
       local ok, text = pcall(phub, 1, "why", "order")
       return ok and text:find(JOURNAL, 1, true), text
     end, MS)
-
-    local page <close> = setmetatable({ browser = browser.start() }, { __close = function(o) o.browser:stop() end })
-    local tab = page.browser:open(("http://127.0.0.1:%d/"):format(port))
-    local function shows(of, words)
-      eventually(function()
-        local text = tab:run(("return document.querySelector(%q).textContent"):format(of))
-        return text:find(words, 1, true), text
-      end, MS)
-    end
-    shows("#summary", "hub h: order is suspended")
-    local CLICK = "const link = document.querySelector('#summary a'); link?.click(); return !!link"
-    eventually(function() return tab:run(CLICK) end, MS)
-    shows("#place", JOURNAL)
-    shows("#place", "a <b>bug</b>")
+    assert.matches("a <b>bug</b>", phub(1, "why", "order"), 1, true)
+    assert.matches("hub h: order is suspended", phub(1, "status"), 1, true)
 
     assert.matches(JOURNAL, phub(0, "abandon", "order"), 1, true)
     assert.matches("neither a suspended callback nor a failing cast", phub(1, "abandon", "order"))

@@ -1,4 +1,4 @@
--- What the command, the metrics and the status page's data say about children that sleep. None of them wakes a child.
+-- What the command and the metrics say about children that sleep. None of them wakes a child.
 local http = require "socket.http"
 local json = require "dkjson"
 local cluster = require "spec.support.cluster"
@@ -53,7 +53,7 @@ describe("children that sleep", function()
         spec.sleep_after = i > 0 and 1000 or nil
         assert(phub.call("h", spec, i))
       end ]], SLEEPERS)
-    eventually(function() return json.decode(get "/state").hubs[1].asleep == SLEEPERS end)
+    eventually(function() return json.decode(phub(0, "status", "--json")).hubs[1].asleep == SLEEPERS end)
   end)
   teardown(function()
     c:stop()
@@ -70,7 +70,7 @@ describe("children that sleep", function()
     local due = json.decode(phub(0, "state", "get", "w1")).timers.rent.due
     assert.equal(due // 1000, json.decode(phub(0, "why", "w1", "--json"))[1].nodes[1].wakes)
 
-    assert.equal(SLEEPERS, #json.decode(get "/children?waiting=asleep").rows)
+    assert.equal(SLEEPERS, select(2, phub(0, "ps"):gsub("%(asleep%)", "")))
     local metrics = get "/metrics"
     assert.matches('\nphub_hub_sleeping_children{hub="h"} ' .. SLEEPERS .. "\n", metrics)
     assert.not_matches("\nphub_[%a_]*waiting_children[^\n]* [1-9]", metrics)

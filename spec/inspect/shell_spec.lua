@@ -105,11 +105,9 @@ describe("in a node with --shell,", function()
     assert.matches("s3cret", (select(2, run("inspect", "hall"))))
     run("shell", "-e", 'error "s3cret"')
     node.process:expect_error("shell %d+ of [^\n]* is opened.*runs its input 1.*is closed", MS)
-    for _, path in ipairs { "/", "/state", "/metrics", "/children", "/child?hub=rooms&id=hall" } do
-      local status, body = node.status:get(path)
-      assert.equal(200, status)
-      assert.not_matches("s3cr", json.encode(body))
-    end
+    local status, body = node.status:get "/metrics"
+    assert.equal(200, status)
+    assert.not_matches("s3cr", body)
     assert.not_matches("s3cr", node.process.errors)
   end)
 end)

@@ -140,6 +140,15 @@ describe("the status of a node", function()
     p:kill()
   end)
 
+  it("shows no children and no log at any path", function()
+    local p = start 'status = "127.0.0.1:%d"'
+    for _, path in ipairs { "/", "/state", "/children?find=a", "/child?hub=h&id=a" } do
+      assert.same({ 404, "the paths are /health, /ready and /metrics; phub console shows the cluster\n" }, said(path))
+    end
+    assert.equal(200, (get "/metrics?any=query"))
+    p:kill()
+  end)
+
   it("needs the token, but for health and readiness", function()
     local p = start 'status = { listen = "127.0.0.1:%d", token = "s3cret" }'
     local function as(authorization) return (get("/metrics", { authorization = authorization })) end

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "net/tcp/http_listener.h"
-#include "wire/writer.h"
 
 enum {
   CONNECTION_BYTES = 16 * 1024,
@@ -52,10 +51,6 @@ static struct MHD_Response *response(const ph_http_answer *a) {
   MHD_add_response_header(r, "Content-Type", a->type);
   MHD_add_response_header(r, "Cache-Control", "no-store");
   MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
-  MHD_add_response_header(r, "X-Frame-Options", "DENY");
-  MHD_add_response_header(r, "Content-Security-Policy",
-                          "default-src 'none'; script-src 'unsafe-inline'; "
-                          "style-src 'unsafe-inline'; connect-src 'self'");
   if (a->status == MHD_HTTP_UNAUTHORIZED)
     MHD_add_response_header(r, "WWW-Authenticate", "Basic realm=\"phub\", charset=\"UTF-8\"");
   return r;
@@ -115,33 +110,13 @@ static bool is_trusted(const ph_http *h, struct MHD_Connection *c) {
 
 /* ---- What the library calls ------------------------------------------------------------------ */
 
-static enum MHD_Result count(void *p, enum MHD_ValueKind kind, const char *key, const char *value) {
-  (void)kind;
-  (void)key;
-  (void)value;
-  ++*(uint32_t *)p;
-  return MHD_YES;
-}
-
-static enum MHD_Result pack(void *p, enum MHD_ValueKind kind, const char *key, const char *value) {
-  (void)kind;
-  ph_w_str(p, key, strlen(key));
-  ph_w_str(p, value ? value : "", value ? strlen(value) : 0);
-  return MHD_YES;
-}
-
 static request *request_new(ph_http *h, struct MHD_Connection *c, const char *path) {
   request *q = ph_zalloc(h->loop->env, sizeof *q);
   if (!q) return NULL;
-  uint32_t n = 0;
   q->connection = c;
   q->r.number = ++h->numbers;
   q->r.trusted = is_trusted(h, c);
   snprintf(q->r.path, sizeof q->r.path, "%s", path);
-  ph_buf_init(&q->r.query, h->loop->env);
-  MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, count, &n);
-  ph_w_map(&q->r.query, n);
-  MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, pack, &q->r.query);
   ph_list_push(&h->requests, &q->list);
   return q;
 }
@@ -155,7 +130,6 @@ static void on_completed(void *ctx, struct MHD_Connection *c, void **slot,
   if (!q) return;
   if (q->response) MHD_destroy_response(q->response);
   ph_list_remove(&q->list);
-  ph_buf_deinit(&q->r.query);
   ph_free(h->loop->env, q);
   *slot = NULL;
 }
@@ -175,8 +149,6 @@ static void ask(ph_http *h, request *q, const char *method) {
   ph_http_answer a = {0};
   if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0) {
     answer_text(q, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET\n");
-  } else if (q->r.query.oom) {
-    answer_text(q, MHD_HTTP_SERVICE_UNAVAILABLE, "out of memory\n");
   } else if (h->cfg.ask(h->cfg.ctx, &q->r, &a)) {
     answer(q, &a);
   } else if (h->waiting >= WAITING) {
@@ -346,7 +318,6 @@ bool ph_http_take(ph_http *h, ph_http_request *out) {
     if (found || !q->suspended || q->taken) continue;
     found = q->taken = true;
     *out = q->r;
-    ph_buf_init(&q->r.query, h->loop->env);
   }
   ph_loop_unlock(h->loop);
   return found;

@@ -9,7 +9,6 @@
 #ifndef PH_NET_TCP_HTTP_H
 #define PH_NET_TCP_HTTP_H
 
-#include "base/buf.h"
 #include "net/tcp/loop.h"
 
 enum { PH_HTTP_WAIT_MS = 5000, PH_HTTP_PATH = 256 };
@@ -19,7 +18,6 @@ typedef struct ph_http ph_http;
 typedef struct ph_http_request {
   uint64_t number;         /* never used again */
   char path[PH_HTTP_PATH]; /* decoded, without the query */
-  ph_buf query;            /* a packed map */
   bool trusted;            /* see ph_http_config */
 } ph_http_request;
 
@@ -45,8 +43,7 @@ typedef struct ph_http_config {
  * why it cannot listen */
 int ph_http_new(ph_loop *l, const ph_http_config *cfg, ph_http **out) PH_MUST_CHECK;
 void ph_http_free(ph_http *h); /* before the loop; NULL is allowed */
-/* The next request that waits for a reply, once; its query is the caller's to deinit. False: there
- * is none. */
+/* The next request that waits for a reply, once. False: there is none. */
 bool ph_http_take(ph_http *h, ph_http_request *out);
 /* One that nobody waits for any more is ignored. */
 void ph_http_reply(ph_http *h, uint64_t number, const ph_http_answer *a);

@@ -1,4 +1,4 @@
--- What this node knows of its hubs and their children, for people: the command `phub` and the status page show it.
+-- What this node knows of its hubs and their children, for people: the command `phub` and the console show it.
 --
 -- Nothing here stops the node: children are read page by page, and other processes run in between.
 local ask = require "phub.peer.ask"
@@ -246,7 +246,6 @@ local questions = {
   remembers = function(_, name) return is_remembered(name) end,
   last_copies_here = function(_, name) return require "phub.inspect.last_copies".here(name) end,
   last_copies = function(_, name) return require "phub.inspect.last_copies".all(name) end,
-  watch_node = function() return watch.node() end,
   watch_child = function(_, hub_id, id) return watch.child(hub_id, id) end,
   lines = function(_, read, level) return inspect.lines(read[core.node_self()], level) end,
   logs = function(_, read, level) return all_lines(read, level) end,

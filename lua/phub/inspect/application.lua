@@ -1,6 +1,5 @@
--- What the actors and gateways of this node do, in numbers, for the metrics and the status page.
+-- What the actors and gateways of this node do, in numbers, for the metrics and the console.
 local catalog = require "phub.find.catalog"
-local core = require "phub.core"
 local histograms = require "phub.inspect.histograms"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
@@ -9,9 +8,6 @@ local application = {
   ---@type phub.inspect.method[]  those that have run on this node
   methods = {},
   --- The gateway replaces this function.
-  ---@type fun(): integer
-  count_streams = function() return 0 end,
-  --- Likewise.
   ---@type fun(): integer
   connection_bytes = function() return 0 end,
   --- Likewise.
@@ -28,12 +24,6 @@ local application = {
 ---@class phub.inspect.actor_type
 ---@field suspended integer  actors
 ---@field tasks integer  and items of maps, also those that wait or are suspended
-
----@class phub.inspect.application
----@field at number  ms of this node's clock
----@field methods phub.inspect.method[]
----@field types table<string, phub.inspect.actor_type>
----@field streams integer
 
 --- Adds the counters of a method. Both names come from the program, never from a request.
 ---@param type_name string
@@ -60,12 +50,6 @@ function application.types()
   end
   for _, task in ipairs(tasks.of_this_node()) do add(task.owner, "tasks") end
   return types
-end
-
----@return phub.inspect.application
-function application.read()
-  return { at = core.now(), methods = application.methods, types = application.types(),
-    streams = application.count_streams() }
 end
 
 return application

@@ -1,4 +1,4 @@
--- Values as JSON (RFC 8259), for the command `phub` and the status page. Unlike phub.json, this writer accepts every
+-- Values as JSON (RFC 8259), for the command `phub` and the console. Unlike phub.json, this writer accepts every
 -- value, and escapes what could steer a terminal.
 local as_utf8 = require "phub.internal.as_utf8"
 local core = require "phub.core"

@@ -1,5 +1,5 @@
 -- Everything that can be wrong with a hub on a node, and what an operator does about it. Causes precede their effects.
--- A new entry here appears in `phub status`, on the status page and in the alerts, and needs a row in the manual.
+-- A new entry here appears in `phub status`, in the console and in the alerts, and needs a row in the manual.
 local application = require "phub.inspect.application"
 local backlogs = require "phub.inspect.backlogs"
 local catalog = require "phub.find.catalog"

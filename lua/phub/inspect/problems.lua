@@ -1,4 +1,4 @@
--- The one list of problems, which feeds `phub status` and its exit code, the status page, and the metric that the alert
+-- The one list of problems, which feeds `phub status` and its exit code, the console, and the metric that the alert
 -- rules use. Each node finds its own problems (problem_kinds.lua), and the node that is asked merges those of all nodes.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"

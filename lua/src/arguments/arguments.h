@@ -24,7 +24,6 @@ typedef struct lph_hub {
   uint32_t hooks;              /* slot of its handlers (hook.c); 0: it has had none */
   bool alters;                 /* ... one of child_data_alter among them */
   bool needs_storage;          /* see hubs/in_memory.h */
-  uint32_t wanted;             /* the events that they are called for, a bit for each type */
   int timer;                   /* see deadline.c; 0: none */
   lph_own *own;                /* by kind, in the object's user value; NULL: it has none */
   uint32_t *waiting;           /* futures of those that wait for its end */

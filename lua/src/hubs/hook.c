@@ -102,15 +102,10 @@ void lph_hook_event(void *arg, ph_hub *h, uint32_t type, const uint8_t *data, si
   lph_ctx *ctx = arg;
   dispatch d = {
       .ctx = ctx, .hub = ph_hub_user(h), .key = ph_event_key(type), .data = data, .len = len};
-  lph_history_hub(ctx, h, type, data, len);
   if (lph_closing(ctx) || !d.hub || !d.hub->hooks) return;
   if (lph_protected(ctx, find, &d) || !d.handlers) return;
   call_handlers(&d);
   lph_slot_drop(ctx, d.handlers);
-}
-
-void lph_hook_ask(lph_hub *hub) {
-  ph_hub_events(hub->h, hub->wanted | lph_history_wants(hub->ctx));
 }
 
 /* ---- For hook_handlers.lua --------------------------------------------------------------------
@@ -118,18 +113,18 @@ void lph_hook_ask(lph_hub *hub) {
 
 void lph_hooks_set(lua_State *L, lph_hub *hub) {
   const char *key;
-  hub->wanted = 0;
+  uint32_t wanted = 0; /* a bit for each type of event */
   hub->alters = lua_getfield(L, -1, ALTER) == LUA_TTABLE;
   lua_pop(L, 1);
   for (uint32_t type = 0; (key = ph_event_key(type)); type++) {
-    if (lua_getfield(L, -1, key) == LUA_TTABLE && lua_rawlen(L, -1) > 0) hub->wanted |= 1U << type;
+    if (lua_getfield(L, -1, key) == LUA_TTABLE && lua_rawlen(L, -1) > 0) wanted |= 1U << type;
     lua_pop(L, 1);
   }
   if (hub->hooks)
     lph_slot_set(hub->ctx, L, hub->hooks);
   else
     hub->hooks = lph_slot_new(hub->ctx, L);
-  lph_hook_ask(hub);
+  ph_hub_events(hub->h, wanted);
 }
 
 /* Between reading the table and setting another one nobody else may run, so both do without

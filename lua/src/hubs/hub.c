@@ -315,7 +315,6 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_in_memory_functions);
   lph_setfuncs(ctx, L, lph_hook_functions);
   lph_setfuncs(ctx, L, lph_conversion_functions);
-  lph_setfuncs(ctx, L, lph_history_functions);
   lph_setfuncs(ctx, L, lph_ring_functions);
   lph_setfuncs(ctx, L, lph_answer_functions);
   lph_setfuncs(ctx, L, lph_own_functions);

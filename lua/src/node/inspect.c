@@ -33,8 +33,8 @@ static int counters(lua_State *L) {
   set(L, "children", children);
   set(L, "local_children", here);
   set(L, "waiting_children", waiting);
-  set(L, "child_restarts_total", ctx->node->restarts.total);
-  set(L, "child_moves_total", ctx->node->moves.total);
+  set(L, "child_restarts_total", ctx->node->restarts);
+  set(L, "child_moves_total", ctx->node->moves);
   set(L, "processes", ph_index_count(&s->procs));
   set(L, "runnable_processes", s->runnable);
   set(L, "messages_total", s->received);
@@ -42,25 +42,6 @@ static int counters(lua_State *L) {
   set(L, "log_errors_total", ph_log_count(PH_LOG_ERROR));
   set(L, "log_warnings_total", ph_log_count(PH_LOG_WARN));
   return 1;
-}
-
-static void push_tally(lua_State *L, ph_tally *t, uint64_t now) {
-  ph_tally_turn(t, now);
-  lua_createtable(L, PH_TALLY_MINUTES, 0);
-  for (unsigned i = 0; i < PH_TALLY_MINUTES; i++) {
-    lua_pushinteger(L, ph_tally_at(t, i));
-    lua_rawseti(L, -2, i + 1);
-  }
-}
-
-/* tallies() -> moves, restarts: of children here, in each of the last 60 minutes, the one under way
- * first */
-static int tallies(lua_State *L) {
-  lph_ctx *ctx = lph_get(L);
-  uint64_t now = ph_now(ctx->env);
-  push_tally(L, &ctx->node->moves, now);
-  push_tally(L, &ctx->node->restarts, now);
-  return 2;
 }
 
 /* node_remembers(name): is or was there such a node, as far as this one knows? */
@@ -303,7 +284,6 @@ static int pending_call(lua_State *L) {
 }
 
 const luaL_Reg lph_inspect_functions[] = {{"counters", counters},
-                                          {"tallies", tallies},
                                           {"node_remembers", node_remembers},
                                           {"nodes_are_linked", nodes_are_linked},
                                           {"node_is_relayed", node_is_relayed},

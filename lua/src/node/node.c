@@ -294,7 +294,6 @@ static int call_event(lua_State *L) {
 
 static void on_node(void *p, bool up, bool left, const char *name, size_t n) {
   lph_ctx *ctx = p;
-  lph_history_node(ctx, up ? "nodeup" : left ? "nodeleft" : "nodedown", name, n);
   event e = {up ? "nodeup" : "nodedown", name, n, !up && left};
   if (ctx->closing) return;
   (void)lph_protected(ctx, call_event, &e); /* a failure is logged */

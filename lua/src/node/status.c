@@ -49,20 +49,15 @@ static int call_asked(lua_State *L) {
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &asked_key) != LUA_TFUNCTION) return 0;
   lua_pushinteger(L, (lua_Integer)s->at.number);
   lua_pushstring(L, s->at.path);
-  ph_reader in;
-  ph_reader_init(&in, ph_buf_at(&s->at.query), ph_buf_size(&s->at.query));
-  if (lph_unpack(s->ctx, L, &in) < 0) lua_newtable(L);
-  lua_call(L, 3, 0);
+  lua_call(L, 2, 0);
   return 0;
 }
 
 void lph_status_ready(lph_status *s) {
   if (!s || !atomic_load(&s->asked)) return;
   atomic_store(&s->asked, false);
-  while (ph_http_take(s->http, &s->at)) {
+  while (ph_http_take(s->http, &s->at))
     (void)lph_protected(s->ctx, call_asked, s); /* a failure is logged; who asks hears of it late */
-    ph_buf_deinit(&s->at.query);
-  }
 }
 
 void lph_status_free(lph_status *s) {
@@ -73,7 +68,7 @@ void lph_status_free(lph_status *s) {
   ph_free(ctx->env, s);
 }
 
-/* status_start(address, token or nil, ms that Lua may stand still, fn): fn(number, path, query) for
+/* status_start(address, token or nil, ms that Lua may stand still, fn): fn(number, path) for
  * each request, from the loop: it must not wait */
 static int status_start(lua_State *L) {
   lph_ctx *ctx = lph_get(L);

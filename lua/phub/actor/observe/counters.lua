@@ -1,4 +1,4 @@
--- Counts the outcomes and durations of methods, for the metrics and the status page.
+-- Counts the outcomes and durations of methods, for the metrics and the console.
 local application = require "phub.inspect.application"
 local histograms = require "phub.inspect.histograms"
 

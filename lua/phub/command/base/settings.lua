@@ -38,7 +38,7 @@ local function read_tls()
   return { cert = cert, key = key, ca = ca }
 end
 
---- The cookie, the files for TLS and the token of the status page, as phub.node.start takes them.
+--- The cookie, the files for TLS and the token of the status address, as phub.node.start takes them.
 ---@return { cookie?: string|string[], tls?: phub.node.tls, status_token?: string }?
 ---@return string? problem
 function settings.read()

@@ -196,7 +196,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     name = { value = "NAME", help = "the node's name (default: the name of FILE)" },
     listen = { value = "ADDRESS", help = "the address to listen on (default: a free port of 127.0.0.1)" },
     advertise = { value = "ADDRESS", help = "the address at which other nodes reach this one" },
-    status = { value = "ADDRESS", help = "serve a status page, health checks and metrics at this address" },
+    status = { value = "ADDRESS", help = "serve health checks and metrics at this address" },
     join = { value = "ADDRESS", several = true, help = "the name or address of a node to join; may be repeated" },
     [TIMEOUT] = { value = "MS", help = "how long a node may be silent (default: 8000; 2000 suits one data centre)" },
     zone = { value = "NAME", help = "what fails together with this node, such as its host (default: PHUB_ZONE)" },

@@ -1,5 +1,4 @@
 -- The counters of all gateways of this node. Labels come from the program, never from a request.
-local application = require "phub.inspect.application"
 local histograms = require "phub.inspect.histograms"
 local prometheus = require "phub.inspect.prometheus"
 
@@ -16,8 +15,6 @@ local metrics = {
 ---@field method string
 ---@field statuses table<integer, integer>
 ---@field durations phub.histogram
-
-function application.count_streams() return metrics.streams end
 
 local by_type = {} ---@type table<string, table<string, phub.gateway.series>>
 
