@@ -15,7 +15,9 @@
 #include "io/command.h"
 #include "io/curl.h"
 #include "io/file_limit.h"
+#include "io/http_text.h"
 #include "io/io.h"
+#include "io/new_files.h"
 #include "io/sql_connection.h"
 #include "io/zones.h"
 #include "modules/modules.h"
@@ -104,9 +106,6 @@ void lph_context_end(lph_ctx *ctx) {
   ph_free(ctx->env, ctx->connects);
   ph_free(ctx->env, ctx->owed);
   lph_status_free(ctx->status);
-  lph_history *history = ctx->history;
-  ctx->history = NULL;
-  lph_history_free(history);
   ph_env env = *ctx->env;
   ph_rt_free(ctx->rt); /* the processes' records go with it */
   lph_fds_free(ctx->fds, &env);
@@ -294,6 +293,8 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_curl(ctx, L);
   lph_open_sql_connection(ctx, L);
   lph_open_zones(ctx, L);
+  lph_setfuncs(ctx, L, lph_http_text_functions);
+  lph_setfuncs(ctx, L, lph_new_file_functions);
   lph_open_foreign(ctx, L);
   lph_open_callbacks(ctx, L);
   lph_open_offload(ctx, L);

@@ -44,7 +44,7 @@ describe("phub serve", function()
   it("runs one cluster with -n, also after a stop, and under another name", function()
     local first, count = gateway.name(), 0
     for _, name in ipairs { first, first, gateway.name() } do
-      local args = { "serve", file, "-n", "3", "--http", "0", "--name", name }
+      local args = { "serve", file, "-n", "3", "--http", "0", "--name", name, "--storage", file .. ".data" }
       local process = gateway.phub(args, { env = { PHUB_GATEWAY_SECRET = gateway.SECRET } })
       for _, node in ipairs { next_node(process), next_node(process), next_node(process) } do
         assert.equal(401, (node:post "/counter/demo/add"))
@@ -65,9 +65,7 @@ describe("phub serve", function()
     process:signal "term"
     assert.same({ code = 143 }, process:wait(gateway.MS))
     assert.equal(1, select(2, process.out:gsub("curl", "")), process.out)
-    local rest, warnings = process.errors:gsub("[^\n]* is for development[^\n]*\n", "")
-    assert.equal(1, warnings)
-    require "spec.support.logs".assert_empty(rest)
+    require "spec.support.logs".assert_empty(process.errors)
   end)
 
   it("ends with one line if the storage or a port of -n is in use", function()
@@ -326,6 +324,7 @@ describe("phub serve", function()
       { 2, "%-%-join needs", "--join", "127.0.0.1:" .. taken }, { 2, "%-%-cluster%-size", "--cluster-size", "0" },
       { 2, "%-%-static: a directory", "--static", file }, { 1, "%-%-http: cannot listen", "--http", tostring(taken) },
       { 1, ".* declares no actor type", text = "" },
+      { 2, '%-%-storage: "~" is not expanded', "-n", "2", "--storage", "~" },
       { 1, ".* calls actor.start", text = COUNTER .. 'require "phub.actor".start()' },
     } do
       folders.write(file, case.text or COUNTER)
@@ -334,6 +333,30 @@ describe("phub serve", function()
       assert.same({ code = case[1] }, process:wait(gateway.MS), process.errors)
       assert.matches("phub: " .. case[2], process.errors)
       assert.is_nil(process.errors:find "hunter2")
+    end
+  end)
+
+  it("with a secret, creates no storage beside the file, but uses one that is there", function()
+    local function serve(secret, ...)
+      return gateway.phub({ "serve", file, "--name", gateway.name(), "--http", "0", ... },
+        { env = { PHUB_GATEWAY_SECRET = secret } })
+    end
+    local function count(process)
+      local port = process:expect("^Serving .*:(%d+)$", gateway.MS)
+      local n = add(gateway.at(port, gateway.SECRET))
+      process:signal "term"
+      process:wait(gateway.MS)
+      return n
+    end
+    for _, nodes in ipairs { {}, { "-n", "1" } } do
+      file = ("%s/app%d.lua"):format(folder, #nodes)
+      folders.write(file, COUNTER)
+      local refused = serve(gateway.SECRET, table.unpack(nodes))
+      assert.same({ code = 2 }, refused:wait(gateway.MS))
+      assert.matches("needs %-%-storage", refused.errors)
+      assert.is_nil(uv.fs_stat(file .. ".data"))
+      assert.equal(1, count(serve(gateway.SECRET, "--dev", table.unpack(nodes))))
+      assert.equal(2, count(serve(gateway.SECRET, table.unpack(nodes))))
     end
   end)
 

@@ -197,7 +197,6 @@ enum { FIELDS = sizeof known_fields / sizeof *known_fields };
 static int parse(ph_spec *s, const char **bad) {
   ph_reader r;
   uint32_t n;
-  bool has_shutdown = false;
   *bad = "spec";
   if (ph_value_check(s->blob, s->blob_len)) return PH_ESPEC;
   ph_reader_init(&r, s->blob, s->blob_len);
@@ -211,7 +210,7 @@ static int parse(ph_spec *s, const char **bad) {
     while (k < FIELDS && !is(&key, known_fields[k].key)) k++;
     *bad = k < FIELDS ? known_fields[k].key : "unknown key";
     if (k == FIELDS || known_fields[k].read(s, &r)) return PH_ESPEC;
-    has_shutdown |= known_fields[k].read == field_shutdown;
+    s->has_shutdown |= known_fields[k].read == field_shutdown;
     if (known_fields[k].read != field_durable) continue;
     s->durable_at = (uint32_t)(pair - s->blob);
     s->durable_end = (uint32_t)(r.p - s->blob);
@@ -222,7 +221,7 @@ static int parse(ph_spec *s, const char **bad) {
   if (!s->durable) s->exactly_once = false;
   *bad = "start";
   if (!s->module) return PH_ESPEC;
-  if (!has_shutdown) s->shutdown = s->supervisor ? PH_SHUTDOWN_INFINITY : 5000;
+  if (!s->has_shutdown) s->shutdown = s->supervisor ? PH_SHUTDOWN_INFINITY : 5000;
   return 0;
 }
 
@@ -301,8 +300,23 @@ int ph_spec_placed(ph_specs *ss, const ph_spec *s, const void *nodes, size_t n, 
   return with(ss, s, "nodes", nodes, n, out);
 }
 
+/* The spec without its field `durable`. */
+static int without_durable(ph_specs *ss, const ph_spec *s, ph_spec **out) {
+  const char *key;
+  ph_buf b;
+  ph_buf_init(&b, ss->env);
+  w_plain(&b, s);
+  int err = b.oom ? PH_ENOMEM : ph_spec_get(ss, ph_buf_at(&b), ph_buf_size(&b), out, &key);
+  ph_buf_deinit(&b);
+  return err;
+}
+
 int ph_spec_durable(ph_specs *ss, const ph_spec *s, ph_spec **out) {
-  return with(ss, s, "durable", "\xc3", 1, out);
+  ph_spec *plain = NULL;
+  int err = s->has_durable ? without_durable(ss, s, &plain) : 0;
+  if (!err) err = with(ss, plain ? plain : s, "durable", "\xc3", 1, out);
+  ph_spec_unref(ss, plain);
+  return err;
 }
 
 void ph_w_spec(ph_buf *b, const ph_spec *s) {

@@ -1,5 +1,5 @@
 -- Everything that can be wrong with a hub on a node, and what an operator does about it. Causes precede their effects.
--- A new entry here appears in `phub status`, on the status page and in the alerts, and needs a row in the manual.
+-- A new entry here appears in `phub status`, in the console and in the alerts, and needs a row in the manual.
 local application = require "phub.inspect.application"
 local backlogs = require "phub.inspect.backlogs"
 local catalog = require "phub.find.catalog"
@@ -189,6 +189,14 @@ return {
     end,
   },
   {
+    name = "no_storage", severity = "critical", only_asked_node = true,
+    advice = "Restart the node with the option `storage`. To keep states only in memory, restart it with " ..
+      "`storage = false`, or with PHUB_IN_MEMORY=1.",
+    find = function(facts, report)
+      if core.hub_lacks_storage(facts.hub) then report { text = readiness.NO_STORAGE } end
+    end,
+  },
+  {
     name = "founding", severity = "critical",
     find = function(facts, report) report_blockage(report, "founding", facts.blockage) end,
   },
@@ -242,6 +250,8 @@ return {
     name = "lost_states", severity = "critical", allows_stop = true,
     advice = "The nodes' logs have details. Restore a backup, or keep what is left with `phub verify --accept-loss`.",
     find = function(facts, report)
+      local losses = core.hub_database_losses(facts.hub) or 0
+      if losses > 0 then return report { count = losses, text = "its database has lost acknowledged writes" } end
       local status = core.hub_verification(facts.hub)
       if not status or status.unaccepted_losses == 0 then return end
       table.sort(status.lost_children)

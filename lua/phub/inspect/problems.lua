@@ -1,4 +1,4 @@
--- The one list of problems, which feeds `phub status` and its exit code, the status page, and the metric that the alert
+-- The one list of problems, which feeds `phub status` and its exit code, the console, and the metric that the alert
 -- rules use. Each node finds its own problems (problem_kinds.lua), and the node that is asked merges those of all nodes.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
@@ -28,7 +28,7 @@ local problems = {}
 ---@field problems phub.problem[]
 ---@field errors phub.inspect.recent_error[]
 ---@field has_hub boolean
----@field is_loading? boolean  its program will start a hub; since 0.6.0
+---@field is_loading? boolean  its program will start a hub
 ---@field zone? string
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
@@ -124,6 +124,7 @@ local function merge(merged, problem)
   if known and known.nodes then
     table.insert(known.nodes, problem.nodes[1])
     table.sort(known.nodes)
+    known.allows_stop = known.allows_stop and problem.allows_stop -- the asked node's may differ
   elseif not known or known.count < problem.count then
     merged[key] = problem
   end
@@ -218,9 +219,8 @@ function problems.all(hubs, timeout)
   end
   local reports, errors = ask.some(core.node_list(), { "problems_here" }, timeout)
   local outdated = outdated_nodes()
-  for name, report in pairs(reports) do
-    local is_too_old = outdated[name] or report.is_loading == nil
-    if is_too_old then
+  for name in pairs(reports) do
+    if outdated[name] then
       reports[name] = nil
       errors[name] = core.error("not_supported", "the node is too old")
     end

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "hub/state.h"
+#include "process/conversion.h"
 #include "process/gate.h"
 #include "process/handover.h"
 #include "process/migrate.h"
@@ -176,6 +177,7 @@ static void take_state(lua_State *L, lph_task *t, int idx) {
 /* What is to outlive this instance is at idx. Nobody may hear of a state that is not kept. */
 static void save(lua_State *L, lph_task *t, int idx) {
   char path[LPH_PATH] = "state";
+  if (lph_is_conversion(t->request) && !lph_convert(L, t, idx)) return;
   t->proc->unsaved = lph_save(L, t->proc, idx, path, sizeof path) != 0;
   if (!t->proc->unsaved) return;
   ph_bytes_unref(t->ctx->env, t->stop);
@@ -422,6 +424,8 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
     return false;
   } else if (failed(status) && ph_msg_hands_over(t->request)) {
     handover_raised(L, t, status);
+  } else if (failed(status) && lph_is_conversion(t->request) && !lp->p->saves) {
+    lph_conversion_raised(L, t, status);
   } else if (failed(status)) {
     check_failed_state(L, t);
     t->stop = reason_of_failure(L, t, status);
@@ -491,6 +495,7 @@ static void hand_over_whole(lua_State *L, lph_task *t) {
     t->proc->unsaved = true;
     lph_handover_failed(t->ctx, m->ref, ph_bytes_ref(ph_reason_get(t->ctx->sys, PH_REASON_NOMEM)));
   } else {
+    if (takes) lph_take_sharing(L, t->proc, m);
     if (takes) take_state(L, t, top + 1);
     if (takes) lph_timers_take(L, t->proc, m);
     lph_handed_over(t->proc, m);
@@ -552,6 +557,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     lua_pop(L, 2);
     return -1;
   }
+  if (ph_msg_hands_over(m)) lph_take_sharing(L, t->proc, m);
   if (request && m->by_id && lph_is_envelope(ctx, L, -1) && !lph_take_state_request(ctx, L))
     return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
   if (m->cls != PH_C_CALL) return 2;

@@ -13,6 +13,7 @@
 #include "context/context.h"
 #include "hub/backup.h"
 #include "storage/identity.h"
+#include "storage/password.h"
 #include "storage/postgres/libpq.h"
 #include "storage/sqlite/database.h"
 #include "storage/storage.h"
@@ -61,7 +62,7 @@ static int backup_status(lua_State *L) {
   set_boolean(L, "is_ready", s.is_ready);
   set_boolean(L, "is_current", s.is_current);
   set_boolean(L, "backs_up_unflushed", ph_hub_backs_up_unflushed(hub->h));
-  set_boolean(L, "is_converted", true); /* nodes and commands of 0.8.0 read it */
+  set_boolean(L, "is_converted", true); /* nodes and commands of 0.9.0 read it */
   set_boolean(L, "is_founded", s.is_founded);
   set_boolean(L, "is_empty", ph_hub_is_empty(hub->h));
   set_integer(L, "id", s.id);
@@ -433,4 +434,5 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"lock_file", lock_file},
                                          {"storage_directory", storage_directory},
                                          {"storage_identity", lph_storage_identity},
+                                         {"storage_has_password", lph_storage_has_password},
                                          {NULL, NULL}};

@@ -5,9 +5,11 @@ local command = require "phub.command"
 local limit_options = require "phub.gateway.base.limit_options"
 local out = require "phub.command.base.print"
 local run = require "phub.command.run"
+local storage_argument = require "phub.command.base.storage_argument"
 
 local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"
 local HOSTS, DATABASES = "allow-host", "allow-database"
+local TRUST_LOCAL = "trust-local"
 
 local LIMIT_FLAGS = {} ---@type table<string, string>  by the name of the gateway's option
 for name in pairs(limit_options) do LIMIT_FLAGS[name] = name:gsub("_", "-") end
@@ -67,6 +69,7 @@ local function gateway_options(given)
   options.spa = given.spa
   options.budgets = budgets
   options.dev = given.dev
+  options.trust_local = given[TRUST_LOCAL]
   options.reuse_port = given[REUSE]
   for name, flag in pairs(LIMIT_FLAGS) do options[name] = math.tointeger(tonumber(given[flag] or "")) or given[flag] end
   return options
@@ -85,7 +88,6 @@ local function start_serving(given)
   if given.dev then require "phub.once".enable_rehearsals() end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
-  require "phub.gateway.settings".warns_of_development = is_first_node()
   local gateway, err = phub.gateway.start(gateway_options(given))
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
   require "phub.hub.readiness".end_loading()
@@ -157,12 +159,24 @@ end
 
 -- ---- the command ---------------------------------------------------------------------------------
 
+--- Replaces `env:NAME` by its value. The nodes of -n get the argument as it was written.
+---@param given table
+---@return string? problem
+local function read_storage(given)
+  given.storage_argument = given.storage or storage_argument.default()
+  if not given.storage_argument then return nil end
+  local problem
+  given.storage, problem = storage_argument.read_option(given.storage_argument)
+  return problem
+end
+
 --- Fills in the defaults.
 ---@param given table
 ---@return string? problem
 local function complete(given)
   given.http = (given.http or "8080"):gsub("^:?(%d+)$", "127.0.0.1:%1")
   given.reload = given.reload or given.dev
+  given.has_default_storage = given.storage == nil
   given.storage = given.storage or given[1] .. ".data"
   given[HEARTBEAT] = given[HEARTBEAT] or "2000"
   if given[REUSE] and given.http:find ":0+$" then return "--reuse-port needs a port other than 0 in --http" end
@@ -175,6 +189,11 @@ local function complete(given)
     if not allowed_databases.normalize(target) then return "--allow-database: HOST:PORT/NAME expected" end
   end
   if given.storage == "" then return "--storage: a directory or a PostgreSQL URL expected" end
+  if not is_database(given.storage) then
+    local path, problem = require "phub.hub.storage_path".resolve(given.storage)
+    if not path then return "--storage: " .. problem end
+    given.storage = path
+  end
   if given[SIZE] and not given[SIZE]:find "^[1-9]%d?%d?$" then return "--cluster-size: 1 to 999 expected" end
   if given.join and not given[SIZE] and not is_database(given.storage) then
     return "--join needs --cluster-size, the number of nodes in the cluster, unless the storage is PostgreSQL"
@@ -193,37 +212,47 @@ end
 ---@return string
 local function subdirectory(storage, index) return ("%s/node%d"):format(storage, index) end
 
+---@param directory string
+---@return boolean
+local function is_used(directory) return require "phub.core".real_path(directory .. "/hub.db") ~= nil end
+
 -- Adding or leaving out -n must not start an empty cluster beside the saved states.
 ---@param given table
 ---@return string? problem
 local function check_storage(given)
-  local function is_used(directory) return require "phub.core".real_path(directory .. "/hub.db") end
   local storage, count = given.storage, 0
   if given.n then
-    return is_used(storage) and ("%s belongs to a single node: choose another --storage, or move its files to %s")
+    if not is_used(storage) then return end
+    return ("%s belongs to a single node: choose another --storage, or move its files to %s")
       :format(storage, subdirectory(storage, 1))
   end
   while is_used(subdirectory(storage, count + 1)) do count = count + 1 end
   if count > 0 then return ("%s was used with -n: add -n %d, or choose another --storage"):format(storage, count) end
 end
 
+-- The default storage lies beside the program, so each new release or container would begin empty.
 ---@param given table
----@return boolean
-local function lacks_zone(given)
-  local shares_host = (tonumber(given.n) or 1) > 1
-  if not shares_host or not given.join or is_database(given.storage) then return false end
-  local zone, err = require "phub.internal.node_options".read_zone(given.zone)
-  return not zone and not err
+---@return string? problem
+local function check_default_storage(given)
+  if not given.has_default_storage or given.dev then return end
+  if is_used(given.storage) or is_used(subdirectory(given.storage, 1)) then return end
+  if not require "phub.gateway.settings".read_secret() then return end
+  return ("a node with a secret needs --storage, a directory that outlives deploys or a PostgreSQL URL, because %s " ..
+    "has no data yet. For development, add --dev"):format(given.storage)
+end
+
+---@param given table
+---@return string? problem
+local function check_zone(given)
+  if run.lacks_zone(given) and not is_database(given.storage) then return require "phub.peer.zone".MISSING end
 end
 
 ---@param given table
 ---@return integer?
 local function serve(given)
-  local problem = complete(given) or check_storage(given)
+  local problem = read_storage(given) or complete(given)
+  problem = problem or check_storage(given) or check_default_storage(given) or check_zone(given)
   if problem then return command.misused(problem) end
-  if lacks_zone(given) then
-    out.complain "warning: without --zone, both copies of a state may be on this host, and would be lost with it"
-  end
   if not given.n then -- this OS process becomes the node
     require "phub.core".raise_files_limit()
     require "phub.hub.readiness".begin_loading()
@@ -232,9 +261,10 @@ local function serve(given)
     name = "serve",
     load = function() return load_program(given) end,
     node_options = function(index)
-      local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
+      local storage = is_database(given.storage) and given.storage_argument or subdirectory(given.storage, index)
       local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
         dev = given.dev, spa = given.spa, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
+      flags[TRUST_LOCAL] = given[TRUST_LOCAL]
       flags[HOSTS] = given[HOSTS]
       flags[DATABASES] = given[DATABASES]
       for _, flag in pairs(LIMIT_FLAGS) do flags[flag] = given[flag] end
@@ -245,11 +275,13 @@ end
 
 local options = {
   http = { value = "ADDRESS", help = "the gateway's address (default: 127.0.0.1:8080)" },
-  storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default: FILE.data)" },
+  storage = { value = "PLACE",
+    help = "a directory, a PostgreSQL URL or env:NAME (default: PHUB_STORAGE; for development: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
   spa = { help = "serve the index.html of --static for unknown paths, for a single-page application" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
   dev = { help = "--reload, a console, rehearse and print each method, show errors, and serve only this machine" },
+  [TRUST_LOCAL] = { help = "without a secret, trust every request from this machine; never behind a proxy" },
   [HOSTS] = { value = "HOST", several = true, help = "let phub.http reach only this host; may be repeated" },
   [DATABASES] = { value = "TARGET", several = true,
     help = "let phub.sql reach only this HOST:PORT/NAME; needed with --allow-host" },
@@ -268,9 +300,10 @@ return {
   notes = [[
 Starts a node as phub run does, runs FILE, and then starts its actors and a gateway:
   phub serve auction.lua --static public --dev
-Without PHUB_GATEWAY_SECRET (at least 32 bytes), the gateway is for development, and serves only local requests.
+The gateway needs PHUB_GATEWAY_SECRET (at least 32 bytes), or else --dev or --trust-local, for only local requests.
 PHUB_GATEWAY_SECRET_FILE may name a file with it. PHUB_GATEWAY_SECRET_2 and PHUB_COOKIE_2 are accepted too.
-With -n, the nodes use consecutive ports, and each has a subdirectory of the storage. With --join, add --zone.]],
+With a secret and without --dev, a new storage needs --storage.
+With -n, the nodes use consecutive ports, and each has a subdirectory of the storage. With --join, they need --zone.]],
   arguments = run.arguments,
   least = run.least,
   most = run.most,
