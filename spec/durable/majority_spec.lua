@@ -113,6 +113,19 @@ describe("in a partition", function()
     return failure and failure.reason or "stopped"
   end
 
+  it("the minority's stop deletes no first saved value without a report", function()
+    local cluster <close> = start(3)
+    assert(on(cluster[1], "order", "founder", "durable", "list"))
+    assert(on(cluster[1], "order", "b", "process.save", "greet"))
+    cluster:settle()
+    split(cluster, { 1 }, { 2, 3 })
+    assert.equal("stopped", cluster[1]:run(stop, "b"))
+    assert(on(cluster[2], "order", "b", "process.save", "late"))
+    heal(cluster)
+    local orders = assert(on(cluster[2], "order", "b", "process.save", "list"))
+    assert(orders.late or books.reported_losses(cluster)[1] == "b")
+  end)
+
   it("the minority cannot stop a durable child", function()
     local cluster <close> = start(3)
     assert(on(cluster[1], "order", "b", "durable", "before"))

@@ -80,7 +80,10 @@ local function upgrade_and_crash(has_storage)
   end
   replace(2, OLD)
   expect_rule(nodes[2])
-  replace(2)
+  nodes[2]:stop(WAIT_MS)
+  expect_rule(has_storage and nodes[2]) -- its directory may come back with that release
+  boot(2)
+  count(nodes[2])
   expect_rule(nil)
 
   nodes[3]:stop(WAIT_MS)

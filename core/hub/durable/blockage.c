@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "hub/internal.h"
-#include "wire/proto.h"
 
 enum { LOG_FIRST_MS = 2000, LOG_AGAIN_MS = 60000 };
 enum { NAMES_BYTES = 400, CAUSE_BYTES = 560 };
@@ -21,7 +20,7 @@ typedef enum cause {
   COPIES,     /* absent nodes may have the latest state of some child */
   PAIR,       /* both nodes with the state of one child are absent */
   SILENCE,    /* members have not answered the writer of one child, and do not count as lost yet */
-  OLD_MEMBER, /* the switch to a majority waits: a member runs 0.9.0 */
+  OLD_MEMBER, /* the switch to a majority waits: a member runs 0.9.0, or has left with it */
   OLD_LOST,   /* likewise: a lost node may still be writing */
   OLD_FORKS   /* likewise: for no node */
 } cause;
@@ -48,7 +47,7 @@ static bool awaits_peer(const finding *f, const ph_peer *p) {
   case FOUNDERS:
   case FOUNDING:
   case OLD_LOST:
-    return p->lost && is_absent(p);
+    return ph__is_lost(p);
   case OBJECTORS:
     return p != f->hub->durable.peers.self && p->member &&
            !(p->status.flags & (PH_MAY_FOUND | PH_AWAITS_JOIN));
@@ -61,7 +60,7 @@ static bool awaits_peer(const finding *f, const ph_peer *p) {
   case SILENCE:
     return ph__is_overdue(f->hub, f->reg, p);
   case OLD_MEMBER:
-    return p->member && ph__runs_before(p->member, PH_RELEASE_0_10);
+    return ph__needs_old_mode(f->hub, p);
   default:
     return false;
   }
@@ -74,13 +73,14 @@ static void consider(const char **next, const char *prev, const char *name) {
 /* In the order of names, each once. prev NULL: the first. */
 static const char *next_name(const finding *f, const char *prev) {
   const ph_hub *h = f->hub;
-  bool founds = f->cause == FOUNDERS || f->cause == FOUNDING;
+  bool needs_more = f->cause == FOUNDING || (f->cause == OLD_LOST && !ph__outnumbers_absent(h));
+  bool counts_join = f->cause == FOUNDERS || (needs_more && h->cfg.founding_size != 1);
   bool needs_copies = f->cause == STORAGES || f->cause == MAJORITY || f->cause == COPIES;
   const char *next = needs_copies ? ph_hub_awaited(h, prev) : NULL;
   const char *target;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     if (awaits_peer(f, p)) consider(&next, prev, p->name);
-  for (size_t i = 0; founds && (target = ph_node_silent_target(h->node, i)); i++)
+  for (size_t i = 0; counts_join && (target = ph_node_silent_target(h->node, i)); i++)
     consider(&next, prev, target);
   return next;
 }
@@ -185,8 +185,8 @@ static void write_cause(const finding *f, const char *names, char out[CAUSE_BYTE
     return;
   case OLD_FORKS:
     snprintf(out, CAUSE_BYTES,
-             "saved states do not need a majority yet, because some have not been compared or "
-             "merged since a partition or a restart");
+             "saved states do not need a majority yet, because some member has yet to agree, or to "
+             "merge the states of a partition");
     return;
   case STORAGES:
     format = "all children wait for %s, whose storage may know more";
@@ -208,7 +208,7 @@ static void write_cause(const finding *f, const char *names, char out[CAUSE_BYTE
     format = "the child waits for an answer from %s";
     break;
   case OLD_MEMBER:
-    format = "saved states do not need a majority yet, because release 0.9.0 runs on %s";
+    format = "saved states do not need a majority yet, because release 0.9.0 is still on %s";
     break;
   case OLD_LOST:
     format = "saved states do not need a majority yet, because %s may still write them";
@@ -231,10 +231,11 @@ static const char *fixed_advice(cause c) {
   case SILENCE:
     return "Check the network, and the load and the disks of the nodes.";
   case OLD_MEMBER:
-    return "Finish the upgrade. Until then, a partition can cost acknowledged writes.";
+    return "Finish the upgrade, and run `phub forget NODE` for a node that is gone for good. Until "
+           "then, a partition can cost acknowledged writes.";
   case OLD_FORKS:
-    return "If this lasts, look for children that wait in `phub ps`. Until then, a partition can "
-           "cost acknowledged writes.";
+    return "If this lasts, follow the advice for the other nodes. Until then, a partition can cost "
+           "acknowledged writes.";
   default:
     return NULL;
   }
