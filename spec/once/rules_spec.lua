@@ -610,7 +610,7 @@ describe("exactly_once", function()
   rule("18: resends a call with a key, which takes effect once", {
     ["no resend"] = { "delivery.caller",
       "if not RESENT[err.code] then return nil, doubt or err end", "do return nil, err end" },
-    ["no record"] = { "delivery.inbox", "keys.put_reply(self, key, expires, digest, reply)", "" },
+    ["no record"] = { "delivery.inbox", "keys.put_reply(self, key, expires, digest, reply, message.owner)", "" },
   }, function()
     local c <close> = start(nil, { a = 2 })
     c:slow(100, 100)
