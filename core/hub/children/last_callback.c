@@ -48,6 +48,12 @@ static bool mark(ph_hub *h, ph_child *c) {
 
 /* ---- Moves that nothing forces */
 
+bool ph__are_moves_forced(const ph_hub *h) {
+  PH_EACH(const ph_drain, d, &h->moves.drains, list)
+    if (ph_now(h->env) >= d->due) return true;
+  return h->self.leaving;
+}
+
 bool ph__last_callback_defers(ph_hub *h, ph_child *c) {
   if (!has_callback_to_finish(h, c)) return false;
   if (ph__are_moves_forced(h)) {

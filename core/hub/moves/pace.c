@@ -21,12 +21,6 @@ void ph__batches_reset(ph_hub *h) {
   b->handed = b->handed_bytes = 0;
 }
 
-bool ph__are_moves_forced(const ph_hub *h) {
-  PH_EACH(const ph_drain, d, &h->moves.drains, list)
-    if (ph_now(h->env) >= d->due) return true;
-  return h->self.leaving;
-}
-
 bool ph__batch_is_full(const ph_hub *h) {
   return h->moves.batches.bytes >= h->moves.batches.budget && !ph__are_moves_forced(h);
 }

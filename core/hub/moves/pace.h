@@ -24,7 +24,6 @@ typedef struct ph_batches {
 } ph_batches;
 
 void ph__batches_reset(ph_hub *h);
-bool ph__are_moves_forced(const ph_hub *h); /* True if this node leaves, or a drain is overdue. */
 bool ph__batch_is_full(const ph_hub *h);
 /* The running child is about to move. False: it has to wait for a later batch. */
 bool ph__batch_admits(ph_hub *h, ph_child *c);
