@@ -118,4 +118,8 @@ describe("a date of HTTP", function()
     assert.equal(784111777000, dates.parse "Sun, 06 Nov 1994 08:49:37 GMT; length=12")
     assert.is_nil(dates.parse "")
   end)
+
+  it("stays in the future, however large its year is", function()
+    assert.is_true(dates.parse "Sun, 06 Nov 999999999 08:49:37 GMT" > dates.parse "Sun, 06 Nov 9999 08:49:37 GMT")
+  end)
 end)

@@ -16,7 +16,7 @@ end
 ---@return number?
 function dates.parse(text)
   local seconds = text and core.parse_http_date(text)
-  return seconds and seconds * 1000
+  return seconds and seconds * 1000.0 -- as an integer, a year of nine digits would overflow
 end
 
 ---@param seconds integer  since 1970
