@@ -104,8 +104,7 @@ local function tagged(tag, text) return ('{"%s":"%s"}'):format(tag, text) end
 local function encode_float(x)
   if x ~= x then return tagged("$lua", "nan") end
   if math.abs(x) == math.huge then return tagged("$lua", x > 0 and "inf" or "-inf") end
-  local text = json.encode(x)
-  return text:find "[.e]" and text or text .. ".0"
+  return json.encode(x)
 end
 
 ---@param x any  no plain table
