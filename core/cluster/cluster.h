@@ -109,6 +109,9 @@ bool ph_cluster_has_heard_of(ph_cluster *c, const char *name, size_t n);
 bool ph_cluster_are_linked(ph_cluster *c, const char *a, const char *b);
 /* Have others had to pass on the messages for this member for a while? */
 bool ph_cluster_is_relayed(ph_cluster *c, const char *name);
+typedef enum { PH_NO_LINK, PH_LINK_CLEAR, PH_LINK_LOOPBACK, PH_LINK_TLS } ph_protection;
+/* What protects the direct link to that node. PH_LINK_LOOPBACK is clear text within this host. */
+ph_protection ph_cluster_protection(ph_cluster *c, const char *name);
 /* Is `target` the name or the advertised address of that node, or a target of JOIN at which that
  * node was the last to answer? */
 bool ph_cluster_is_at(ph_cluster *c, const char *target, const char *name, size_t n);

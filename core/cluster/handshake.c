@@ -3,7 +3,8 @@
  *   client                                          server
  *   HELLO [1, "PHUB", vmin, vmax, name, incarnation,
  *          address, features, nonce,
- *          window, known, tls]                ---->
+ *          window, known, certificate,
+ *          encrypts]                          ---->
  *                                             <----  HELLO, PROOF [2, hmac, stall ms, hmac...]
  *   PROOF [2, hmac, stall ms, wanted]         ---->
  *                                             <----  WELCOME [3, stall ms]
@@ -12,11 +13,14 @@
  * closes (name_conflict has the last three; a client proves itself in it, as in PROOF). A proof is
  * HMAC-SHA256 with the cookie over the prover's role and both HELLO payloads, client's first: it
  * covers both nonces, and neither side's proof serves as the other's. With TLS it also covers bytes
- * that only the two ends of the connection know: whoever stands between them with a certificate of
- * the same CA cannot pass a proof on.
+ * that only the two ends of the connection know: whoever decrypts between them cannot pass a proof
+ * on. So TLS needs no certificates.
  *
- * tls: this node can speak TLS. Two such nodes take no connection in clear, and the proof covers
- * the field: nobody on the way can talk them out of TLS.
+ * certificate: this node has one. Two such nodes take no connection in clear text.
+ * encrypts: this node speaks TLS. Two such nodes take clear text only if each sees the other at a
+ * loopback address. Otherwise the client dials again, with TLS or not at all; a server asks for
+ * that with REJECT [4, PH_ETLS, 1].
+ * The proofs cover both fields, so nobody on the path can talk two nodes out of TLS.
  *
  * A node may accept several cookies. As a server it proves them all, and the client answers with
  * one that it recognises.
@@ -35,7 +39,7 @@
 #define SERVER "phub proof of server"
 #define CLIENT "phub proof of client"
 
-enum { HELLO_FIELDS = 12 };
+enum { HELLO_FIELDS = 13, DIAL_WITH_TLS = 1 };
 
 uint64_t ph__stall(const ph_cluster *c) {
   return c->seen > c->alive ? (c->seen - c->alive) / PH_MS(1) : 0;
@@ -108,6 +112,7 @@ int ph__hello_send(ph__link *l) {
   ph_w_uint(b, c->window);
   h->said_known = ph__is_known(c);
   ph_w_bool(b, h->said_known);
+  ph_w_bool(b, c->t->has_certificate);
   ph_w_bool(b, c->t->ops->vouch != NULL);
   if (b->oom) return PH_ENOMEM;
   int err = ph_buf_append(&h->own, ph_buf_at(b), ph_buf_size(b));
@@ -212,10 +217,14 @@ static int read_hello(ph__hand *h, ph_reader *r, uint32_t fields, const uint8_t 
   h->address[address_len] = '\0';
   h->name_len = name_len;
   if (~h->features & PH_FEATURES_REQUIRED) return PH_EVERSION;
-  if (fields < HELLO_FIELDS || ph_r_bin(r, nonce, &nonce_len, PH__NONCE) < 0 ||
-      nonce_len != PH__NONCE || ph_r_uint(r, &h->window) < 0 || ph_r_bool(r, &h->known) < 0 ||
-      ph_r_bool(r, &h->tls) < 0)
+  if (ph_r_bin(r, nonce, &nonce_len, PH__NONCE) < 0 || nonce_len != PH__NONCE ||
+      ph_r_uint(r, &h->window) < 0 || ph_r_bool(r, &h->known) < 0 ||
+      ph_r_bool(r, &h->has_certificate) < 0)
     return PH_EMALFORMED;
+  /* The HELLO of 0.9.0 ends here, so such a node counts as one with `tls = false`. Nothing else
+   * admits its clear text. Goes with PH_RELEASE_0_9. */
+  if (fields == HELLO_FIELDS - 1) return ph_reader_left(r) ? PH_EMALFORMED : 0;
+  if (fields < HELLO_FIELDS || ph_r_bool(r, &h->encrypts) < 0) return PH_EMALFORMED;
   for (uint32_t i = HELLO_FIELDS; i < fields; i++) ph_r_skip(r);
   return r->err || ph_reader_left(r) ? PH_EMALFORMED : 0;
 }
@@ -261,33 +270,80 @@ void ph__log_tls_over(ph__link *l) {
   if (l->client) ph__once_over(l->c, "tls", &l->hand->dialled, sizeof key);
 }
 
+static void dial_again_with_tls(ph__link *l) {
+  ph__target *t = l->target;
+  ph__link_end(l, 0, false);
+  if (t) ph__target_require_tls(t);
+}
+
+/* Both nodes can encrypt, and this one sees clear text from another host. Somebody on the path may
+ * have disturbed TLS, or the client has dialled a forwarded port on loopback. */
+static void refuse_clear_text(ph__link *l) {
+  if (l->client) {
+    dial_again_with_tls(l);
+    return;
+  }
+  ph_buf *b = ph__control(l->c, PH_M_REJECT, 2);
+  ph_w_uint(b, (uint64_t)-PH_ETLS);
+  ph_w_uint(b, DIAL_WITH_TLS);
+  (void)ph__control_end(l);
+  ph__link_end(l, PH_ETLS, true);
+}
+
 /* May this connection lead to the node that has said HELLO? */
 static int check_connection(ph__link *l) {
-  const ph_transport_ops *ops = l->c->t->ops;
+  ph_transport *t = l->c->t;
+  const ph_transport_ops *ops = t->ops;
   ph__hand *h = l->hand;
   const char *why;
+  bool is_loopback = ops->is_loopback && ops->is_loopback(t, l->conn);
+  l->protection = is_loopback ? PH_LINK_LOOPBACK : PH_LINK_CLEAR;
   if (!ops->vouch) return 0;
   /* nobody looks for a hidden node by its name */
   const char *name = h->features & PH_HIDDEN ? NULL : h->name;
-  int rc = ops->vouch(l->c->t, l->conn, name, h->binding, &why);
-  if (rc == 0 && h->tls) {
+  int rc = ops->vouch(t, l->conn, name, h->binding, &why);
+  if (rc == PH_ETLS && h->encrypts && !h->has_certificate) why = "it has no certificate";
+  if (rc == 0 && h->has_certificate && t->has_certificate) {
     why = "it came in clear, though both nodes have TLS";
     rc = PH_ETLS;
   }
-  if (rc >= 0) h->bound = (size_t)rc;
-  if (rc != PH_ETLS) return rc < 0 ? rc : 0;
-  ph__log_tls(l, why);
-  ph__reject(l, PH_ETLS);
+  if (rc == PH_ETLS) {
+    ph__log_tls(l, why);
+    ph__reject(l, PH_ETLS);
+    return PH_ECLOSED;
+  }
+  if (rc < 0) return rc;
+  h->bound = (size_t)rc;
+  if (h->bound) l->protection = PH_LINK_TLS;
+  /* `encrypts` is not proven yet. If it was forged, the proofs will differ. */
+  if (l->protection != PH_LINK_CLEAR || !h->encrypts) return 0;
+  refuse_clear_text(l);
   return PH_ECLOSED;
+}
+
+static bool is_encrypted(ph__link *l) {
+  const ph_transport_ops *ops = l->c->t->ops;
+  const char *why;
+  return ops->vouch && ops->vouch(l->c->t, l->conn, "", l->hand->binding, &why) != 0;
 }
 
 /* The other side does not take this connection. */
 static void log_rejected(ph__link *l) {
-  const ph_transport_ops *ops = l->c->t->ops;
-  const char *why;
-  bool encrypted = ops->vouch && ops->vouch(l->c->t, l->conn, "", l->hand->binding, &why) != 0;
-  ph__log_tls(l, encrypted ? "it does not accept this node's certificate for this node's name"
-                           : "it takes no connection in clear");
+  const ph_transport *t = l->c->t;
+  if (is_encrypted(l))
+    ph__log_tls(l, "it does not accept this node's certificate for this node's name");
+  else if (t->ops->vouch && !t->has_certificate)
+    ph__log_tls(l, "it requires a certificate, and this node has none");
+  else
+    ph__log_tls(l, "it takes no connection in clear");
+}
+
+/* Reads the rest of a REJECT for PH_ETLS. The next dial is not in clear text, so no server can
+ * make this node dial in a loop. */
+static bool asks_for_tls(ph__link *l, ph_reader *r, uint32_t fields) {
+  uint64_t advice;
+  if (fields < 2 || ph_r_uint(r, &advice) < 0 || advice != DIAL_WITH_TLS) return false;
+  return l->client && l->c->t->ops->require_tls && !is_encrypted(l);
 }
 
 void ph__log_old(ph_cluster *c, const char *name) {
@@ -432,6 +488,10 @@ static int on_reject(ph__link *l, ph_reader *r, uint32_t fields) {
     if (number == (uint32_t)-known[i]) err = known[i];
   }
   if (err == PH_ECOOKIE) log_cookie(l);
+  if (err == PH_ETLS && asks_for_tls(l, r, fields)) {
+    dial_again_with_tls(l);
+    return PH_ECLOSED;
+  }
   if (err == PH_ETLS) log_rejected(l);
   if (err == PH_ECONFLICT) {
     int rc = on_conflict(l, r, fields);

@@ -120,13 +120,14 @@ typedef struct ph__hand {
   size_t name_len; /* 0: no HELLO yet */
   char address[PH_MAX_ADDRESS + 1];
   uint64_t incarnation, window, stall, features;
-  uint64_t dialled; /* client: hash of the address that was dialled last */
-  size_t cookie;    /* which both know, once the peer has proven it */
-  size_t received;  /* bytes */
-  bool wanted;      /* a user asked for this connection, on either side */
-  bool known;       /* other nodes have linked it: it cannot take another incarnation */
-  bool said_known;  /* own HELLO: this node is known */
-  bool tls;         /* it could speak TLS */
+  uint64_t dialled;     /* client: hash of the address that was dialled last */
+  size_t cookie;        /* which both know, once the peer has proven it */
+  size_t received;      /* bytes */
+  bool wanted;          /* a user asked for this connection, on either side */
+  bool known;           /* other nodes have linked it: it cannot take another incarnation */
+  bool said_known;      /* own HELLO: this node is known */
+  bool has_certificate; /* as its HELLO says */
+  bool encrypts;        /* likewise: it speaks TLS off loopback */
 } ph__hand;
 
 struct ph__link {
@@ -139,9 +140,10 @@ struct ph__link {
   bool relayed;          /* a relayed stream (route.c): no connection, always UP until DEAD */
   bool broken;           /* could not store what it must send: ends in the next flush */
   bool leaving, said_leave;
-  bool waits;   /* for KEPT: until then it carries no data */
-  bool was_up;  /* its node was up before */
-  uint64_t due; /* handshake: gives up */
+  bool waits;               /* for KEPT: until then it carries no data */
+  bool was_up;              /* its node was up before */
+  ph_protection protection; /* known after the peer's HELLO */
+  uint64_t due;             /* handshake: gives up */
   ph__hand *hand;
   ph__target *target; /* client, until UP */
   ph__node *node;     /* UP, or the node whose challenger it is */
@@ -268,6 +270,7 @@ struct ph__target {
   bool by_address;      /* the name was not found on this host: dials the node's last address */
   bool by_name;         /* lost, not at its address: perhaps elsewhere on this host, by its name */
   bool has_skipped;     /* the last dial left out the address of another node */
+  bool requires_tls;    /* the next dial: the node there refuses clear text */
   ph__node *node;       /* whom it leads to, if known */
   ph__link *link;       /* the dial or handshake under way */
   uint64_t answered_by; /* ph__node.hash of the last node that answered there; 0: none */
@@ -575,6 +578,8 @@ void ph__target_failed(ph__target *t, int err);
 void ph__targets_over(ph__node *node, ph__target *t, int err);
 /* The address of that hash, which it has dialled, is this node's own. */
 void ph__target_is_self(ph__target *t, uint64_t dialled);
+/* Its connection in clear text has ended, because both nodes can encrypt. Dials again. */
+void ph__target_require_tls(ph__target *t);
 /* Is an address behind its text to be dialled? */
 bool ph__target_wants(ph__target *t, const char *address, uint64_t hash);
 /* A proven node of this name answers there: whoever was looked for has moved. */

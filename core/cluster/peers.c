@@ -41,6 +41,11 @@ bool ph_cluster_is_relayed(ph_cluster *c, const char *name) {
   return node && apart(node) && node->apart_due == PH_NEVER;
 }
 
+ph_protection ph_cluster_protection(ph_cluster *c, const char *name) {
+  const ph__node *node = ph__node_find(c, name, strlen(name));
+  return node && node->link ? node->link->protection : PH_NO_LINK;
+}
+
 bool ph_cluster_are_linked(ph_cluster *c, const char *a, const char *b) {
   const ph__node *x = ph__node_find(c, a, strlen(a)), *y = ph__node_find(c, b, strlen(b));
   if (strcmp(a, c->name) == 0) return y && y->link;

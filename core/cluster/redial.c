@@ -144,6 +144,11 @@ void ph__target_is_self(ph__target *t, uint64_t dialled) {
   dial_now(t);
 }
 
+void ph__target_require_tls(ph__target *t) {
+  t->requires_tls = true;
+  dial_now(t);
+}
+
 /* Each address behind the target belongs to this node or to a member. */
 static void none_wanted(ph__target *t) {
   answer_all(t, 0, t->c->name, t->c->name_len);
@@ -384,6 +389,8 @@ static void dial(ph__target *t) {
   t->has_skipped = false;
   t->due = PH_NEVER;
   const char *text = t->by_address ? t->node->address : t->by_name ? t->node->name : t->text;
+  bool requires_tls = t->requires_tls;
+  t->requires_tls = false; /* another node may have the address later */
   ph_conn *conn = NULL;
   int err = c->t->ops->dial(c->t, text, wait / PH_MS(1), l, &conn);
   if (err < 0) {
@@ -391,6 +398,7 @@ static void dial(ph__target *t) {
     return;
   }
   l->conn = conn;
+  if (requires_tls) c->t->ops->require_tls(c->t, conn);
 }
 
 void ph__dial_members(ph_cluster *c) {

@@ -45,6 +45,7 @@ typedef struct ph_transport_events {
 struct ph_transport {
   const struct ph_transport_ops *ops;
   ph_transport_events ev; /* set by the user before listen or dial */
+  bool has_certificate;   /* of TLS, by which it can prove this node's name */
 };
 
 typedef struct ph_transport_ops {
@@ -82,6 +83,10 @@ typedef struct ph_transport_ops {
    * PH_EFILES, PH_ECLOSED: it cannot be found out. only_asks: the node runs nothing for others, so
    * root may talk to any user. NULL: the transport has no users. */
   int (*check_user)(ph_transport *t, ph_conn *c, bool only_asks, const char **why);
+  /* Is the other end of this open connection at a loopback address? NULL: it never is. */
+  bool (*is_loopback)(ph_transport *t, ph_conn *c);
+  /* Call it right after `dial`: that connection has TLS, or fails. NULL where `vouch` is. */
+  void (*require_tls)(ph_transport *t, ph_conn *c);
 } ph_transport_ops;
 
 #endif

@@ -38,7 +38,12 @@ The default of
 .BR \-\-at .
 .TP
 .BR PHUB_TLS_CERT ", " PHUB_TLS_KEY ", " PHUB_TLS_CA
-The files for TLS between nodes.
+The files for certificates between nodes.
+.TP
+.B PHUB_TLS
+With the value
+.BR false ,
+connections between hosts are not encrypted.
 .SH FILES
 .TP
 .I /srv/NAME/app.lua

@@ -3,7 +3,7 @@ local measure = require "spec.bench.measure"
 local network = require "spec.support.network"
 
 local MOST, TURNS, SECONDS, MESSAGE_BYTES = 1.05, 15, 0.15, 1000000
-local UNLIMITED = "max_segment = 32767,"
+local LIMITED, UNLIMITED = "tls = false,", "tls = false, max_segment = 32767,"
 
 -- With offload, the kernel passes many segments on as one packet, as it does with most network cards.
 local LINKS = {
@@ -49,7 +49,7 @@ local function compare(b, link)
   local net = network.open(4)
   net:set_mtu(link.mtu)
   if not link.offloads then net:disable_offload() end
-  local limited, unlimited = start_pair(b, net, 1), start_pair(b, net, 3, UNLIMITED)
+  local limited, unlimited = start_pair(b, net, 1, LIMITED), start_pair(b, net, 3, UNLIMITED)
   local with, without, ratios = {}, {}, {}
   for turn = 1, b.full and 3 * TURNS or TURNS do
     with[turn] = seconds_per_gb(limited)

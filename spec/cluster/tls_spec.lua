@@ -32,7 +32,8 @@ describe("a node with TLS", function()
     { "of another CA", certificates.node("stranger", nil, "other-ca"), "unable to get local issuer", "unknown CA" },
     { "whose certificate names another host", certificates.node "elsewhere", "names neither the node nor its host",
       "does not accept this node's certificate" },
-    { "without TLS", "{}", "does not speak TLS", "this node does not", "no connection in clear" },
+    { "without TLS", "{ tls = false }", "does not speak TLS", "this node does not", "no connection in clear" },
+    { "without a certificate", "{}", "it has no certificate", "it requires a certificate, and this node has none" },
   }
 
   for _, case in ipairs(refused) do
@@ -153,7 +154,7 @@ describe("a node with TLS", function()
     c = cluster.start(2, { hub = '{ hub_id = "h" }' })
     local lax, strict = certificates.node(nil, "required = false"), certificates.node()
     local first = 1
-    for _, options in ipairs { lax, strict, lax, "{}" } do
+    for _, options in ipairs { lax, strict, lax, "{}", "{ tls = false }" } do
       for _ = 1, 2 do
         c:add { node = options }
         c:settle()

@@ -11,7 +11,7 @@
 -- A node's chunk runs in a phub process of its own, may wait, and gets the arguments as `...`;
 -- values travel as Lua source (tables, strings, numbers, booleans; anything else by tostring).
 -- Nodes are fed by pipes, not by phub: a node that phub cut off still answers.
--- SPEC_TLS=1 in the environment: they talk TLS with each other, and in clear with what else a spec starts.
+-- SPEC_TLS=1 in the environment: they have certificates, and require none of what else a spec starts.
 local uv = require "luv"
 local os_process = require "spec.support.os_process"
 local eventually = require "spec.support.eventually"

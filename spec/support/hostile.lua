@@ -300,7 +300,7 @@ function hostile.hello(me)
   for i = 1, 32 do nonce[i] = string.char(math.random(0, 255)) end
   return pack.array(pack.uint(HELLO), pack.str "PHUB", pack.uint(1), pack.uint(1), pack.str(me.name),
     pack.uint(me.incarnation), pack.str "127.0.0.1:1", pack.uint(FEATURES), pack.bin(table.concat(nonce)),
-    pack.uint(4 * 1024 * 1024), pack.bool(false), pack.bool(false))
+    pack.uint(4 * 1024 * 1024), pack.bool(false), pack.bool(false), pack.bool(false))
 end
 
 --- The handshake. True when this node is in, else nil and the number in REJECT, if one came.

@@ -6,12 +6,14 @@
 --   record         from now on, keep what passes
 --   seen TEXT      did TEXT pass? prints `true` or `false`
 --   count          prints how many connections there have been
+--   block tls      from now on, close connections that begin with TLS; prints `done`
 --   change, repeat change one bit of the next piece, or send it twice; prints `done` when that has happened
 local uv = require "luv"
 
 local MS = tonumber(arg[1])
+local TLS_HANDSHAKE = 22
 
-local recorded, plan
+local recorded, plan, blocks_tls
 local connections = 0
 
 local function say(line)
@@ -32,6 +34,9 @@ end
 local function obey(line)
   if line == "record" then
     recorded = {}
+  elseif line == "block tls" then
+    blocks_tls = true
+    say "done"
   elseif line == "count" then
     say(connections)
   elseif line == "change" or line == "repeat" then
@@ -56,6 +61,13 @@ local function pass(from, to, ends)
     end)
   end
   from:read_start(function(err, data)
+    local begins_with_tls = data and not ends.has_begun and data:byte() == TLS_HANDSHAKE
+    ends.has_begun = true
+    if blocks_tls and begins_with_tls then
+      close(from)
+      close(to)
+      return
+    end
     if data then
       data = meddle(data)
       later(function() to:write(data) end)

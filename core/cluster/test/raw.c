@@ -91,7 +91,7 @@ void raw_hello_of(te *t, ph_buf *out, const char *name, uint64_t incarnation, ui
   ph_buf b;
   ph_buf_init(&b, &t->env);
   for (int i = 0; i < 32; i++) nonce[i] = (uint8_t)te_random64(t);
-  ph_w_array(&b, 12);
+  ph_w_array(&b, 13);
   ph_w_uint(&b, PH_M_HELLO);
   ph_w_cstr(&b, "PHUB");
   ph_w_uint(&b, 1);
@@ -102,6 +102,7 @@ void raw_hello_of(te *t, ph_buf *out, const char *name, uint64_t incarnation, ui
   ph_w_uint(&b, features);
   ph_w_bin(&b, nonce, sizeof nonce);
   ph_w_uint(&b, 1000000);
+  ph_w_bool(&b, false);
   ph_w_bool(&b, false);
   ph_w_bool(&b, false);
   assert_int_equal(ph_frame_write(out, PH_FRAME_CONTROL, ph_buf_at(&b), ph_buf_size(&b)), 0);

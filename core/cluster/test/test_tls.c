@@ -7,6 +7,7 @@ enum { PAIRS = 64 };
 
 static certs files;
 static ph_tls_config good, lax;
+static const ph_tls_config anonymous; /* the default of a node */
 static sim s;
 
 static int add(const ph_tls_config *cfg) {
@@ -105,11 +106,47 @@ static void both_sides_log_once_why_there_is_no_link(void **state) {
           "with n0@sim: it does not speak TLS");
   refused(&good, NULL, "with mem:1: it does not speak TLS",
           "with mem:0: it speaks TLS, and this node does not");
+  refused(&anonymous, &good, "with mem:1: it requires a certificate, and this node has none",
+          "with n0@sim: it has no certificate");
+  refused(&good, &anonymous, "its certificate /CN=node without a certificate is refused",
+          "with mem:0: it requires a certificate, and this node has none");
+}
+
+static ph_protection protection(int from, int to) {
+  return ph_cluster_protection(s.n[from].c, sim_name(to));
+}
+
+static void a_link_is_encrypted_unless_one_side_opts_out(void **state) {
+  (void)state;
+  const ph_tls_config *const kinds[] = {NULL, &anonymous, &lax};
+  for (int k = 0; k < 18; k++) {
+    const ph_tls_config *client = kinds[k % 3], *server = kinds[k / 3 % 3];
+    bool is_hidden = k >= 9;
+    sim_init(&s, 1);
+    add(server);
+    if (is_hidden) s.cfg.listen = NULL;
+    add(client);
+    sim_connect(&s, 1, 7, 0, 5000);
+    sim_ms(&s, 1000);
+    for (int i = 0; i < 2; i++) {
+      assert_int_equal(protection(i, !i), client && server ? PH_LINK_TLS : PH_LINK_CLEAR);
+      assert_int_equal(s.n[i].warnings, 0);
+    }
+    if (!is_hidden) sim_talk(&s);
+    sim_end(&s);
+  }
+}
+
+static void optional_certificates_are_checked_if_both_nodes_have_one(void **state) {
+  (void)state;
+  ph_tls_config expired = certs_config(&files, "expired.pem", "sim.key", "ca.pem");
+  expired.required = false;
+  refused(&expired, &lax, "the other side refuses: certificate expired", "certificate has expired");
 }
 
 static void a_cluster_switches_node_by_node(void **state) {
   (void)state;
-  const ph_tls_config *const steps[] = {NULL, &lax, &good, &lax, NULL};
+  const ph_tls_config *const steps[] = {NULL, &anonymous, &lax, &good, &lax, &anonymous, NULL};
   sim_init(&s, 1);
   for (int i = 0; i < 3; i++) add(NULL);
   for (int i = 0; i < 3; i++) sim_join(&s, i, (i + 1) % 3);
@@ -144,10 +181,11 @@ static void a_partial_hello_does_not_count_as_requiring_tls(void **state) {
 /* ---- a man in the middle ---- */
 
 /* Host 2 passes on what node 0 and node 1 say. With TLS it decrypts: it has a certificate of the
- * same CA and for the same host. Without, it hangs up on whoever begins with TLS. */
+ * same CA and for the same host, or needs none. Without, it hangs up on whoever begins with TLS. */
 typedef struct pair {
   ph_conn *c[2]; /* from node 0; to node 1 */
   bool up;
+  uint32_t last_bytes[2];
   ph_buf early;
 } pair;
 
@@ -159,6 +197,8 @@ static struct {
   int count;
   size_t passed;
 } man;
+
+static bool forges_hellos; /* the man makes each node say that it does not encrypt */
 
 static void part(pair *p) {
   for (int i = 0; i < 2; i++) {
@@ -189,10 +229,22 @@ static void man_dialled(void *ctx, ph_conn *c, void *user, int err) {
                    0);
 }
 
+/* A HELLO ends with `known`, `certificate` and `encrypts`: false, false and true. */
+static const uint8_t *forge(uint32_t *last_bytes, const uint8_t *bytes, size_t n) {
+  static uint8_t forged[4096];
+  assert_true(n <= sizeof forged);
+  for (size_t i = 0; i < n; i++) {
+    *last_bytes = (*last_bytes << 8 | bytes[i]) & 0xffffff;
+    forged[i] = *last_bytes == 0xc2c2c3 ? 0xc2 : bytes[i];
+  }
+  return forged;
+}
+
 static void man_data(void *ctx, ph_conn *c, void *user, const uint8_t *bytes, size_t n) {
   pair *p = user;
   (void)ctx;
   int from = c == p->c[1];
+  if (forges_hellos) bytes = forge(&p->last_bytes[from], bytes, n);
   if (man.t == man.wire && ph_tls_begins(*bytes) && !from) {
     part(p);
   } else if (!from && !p->up) {
@@ -247,13 +299,16 @@ static void man_between(const ph_tls_config *cfg) {
 
 static void a_proof_cannot_be_passed_on(void **state) {
   (void)state;
-  two(&good, &good);
-  man_between(&good);
-  assert_true(man.count > 0);
-  assert_true(man.passed > 200);
-  assert_int_equal(sim_links(&s, 0) + sim_links(&s, 1), 0);
-  assert_non_null(strstr(s.n[0].last_warning, "the cookies differ"));
-  sim_end(&s);
+  const ph_tls_config *const nodes[] = {&good, &anonymous, &lax};
+  for (int i = 0; i < 3; i++) {
+    two(nodes[i], nodes[i]);
+    man_between(i == 0 ? &good : &anonymous);
+    assert_true(man.count > 0);
+    assert_true(man.passed > 200);
+    assert_int_equal(sim_links(&s, 0) + sim_links(&s, 1), 0);
+    assert_non_null(strstr(s.n[0].last_warning, "the cookies differ"));
+    sim_end(&s);
+  }
 }
 
 static void nobody_can_talk_two_nodes_out_of_tls(void **state) {
@@ -267,6 +322,31 @@ static void nobody_can_talk_two_nodes_out_of_tls(void **state) {
   two(NULL, &lax); /* who has no TLS gets through */
   man_between(NULL);
   assert_int_equal(sim_told(&s, 0, PH_EV_NODE_UP, NULL), 1);
+  sim_end(&s);
+}
+
+static void nodes_without_certificates_are_not_talked_out_of_tls(void **state) {
+  (void)state;
+  const ph_tls_config *const pairs[][2] = {
+      {&anonymous, &anonymous}, {&anonymous, &lax}, {&lax, &anonymous}};
+  for (int i = 0; i < 3; i++) {
+    two(pairs[i][0], pairs[i][1]);
+    man_between(NULL);
+    assert_true(man.passed > 50);
+    assert_int_equal(sim_told(&s, 0, PH_EV_NODE_UP, NULL), 0);
+    assert_non_null(strstr(s.n[0].last_warning, "connections that begin with TLS are closed"));
+    sim_end(&s);
+  }
+}
+
+static void the_proofs_cover_that_a_node_encrypts(void **state) {
+  (void)state;
+  two(&anonymous, &anonymous);
+  forges_hellos = true;
+  man_between(NULL);
+  forges_hellos = false;
+  assert_int_equal(sim_told(&s, 0, PH_EV_NODE_UP, NULL), 0);
+  assert_non_null(strstr(s.n[0].last_warning, "the cookies differ"));
   sim_end(&s);
 }
 
@@ -289,10 +369,14 @@ int main(void) {
       cmocka_unit_test(nodes_with_tls_form_a_cluster),
       cmocka_unit_test(a_hidden_node_has_the_certificate_of_any_host),
       cmocka_unit_test(both_sides_log_once_why_there_is_no_link),
+      cmocka_unit_test(a_link_is_encrypted_unless_one_side_opts_out),
+      cmocka_unit_test(optional_certificates_are_checked_if_both_nodes_have_one),
       cmocka_unit_test(a_cluster_switches_node_by_node),
       cmocka_unit_test(a_partial_hello_does_not_count_as_requiring_tls),
       cmocka_unit_test(a_proof_cannot_be_passed_on),
       cmocka_unit_test(nobody_can_talk_two_nodes_out_of_tls),
+      cmocka_unit_test(nodes_without_certificates_are_not_talked_out_of_tls),
+      cmocka_unit_test(the_proofs_cover_that_a_node_encrypts),
   };
   return cmocka_run_group_tests(tests, make_files, remove_files);
 }

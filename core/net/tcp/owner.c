@@ -131,6 +131,11 @@ static int search_tables(const endpoint *peer, const endpoint *own, uid_t *out) 
   return err == PH_ENOTFOUND ? search_table(true, peer, own, out) : err;
 }
 
+bool ph__peer_is_loopback(int fd) {
+  endpoint peer;
+  return read_endpoint(fd, true, &peer) == 0 && is_loopback(&peer);
+}
+
 int ph__peer_owner(int fd, unsigned sources, uid_t *out) {
   endpoint own, peer;
   if (read_endpoint(fd, false, &own) < 0 || read_endpoint(fd, true, &peer) < 0) return PH_ENOTFOUND;

@@ -301,6 +301,11 @@ static int op_check_user(ph_transport *tr, ph_conn *c, bool only_asks, const cha
   return PH_ECOOKIE;
 }
 
+static bool op_is_loopback(ph_transport *tr, ph_conn *c) {
+  (void)tr;
+  return ph__peer_is_loopback(c->sock->fd);
+}
+
 /* ---- the listener ---- */
 
 static int open_spare(void) {
@@ -527,6 +532,7 @@ static const ph_transport_ops ops = {
     .unlisten = op_unlisten,
     .remote = op_remote,
     .check_user = op_check_user,
+    .is_loopback = op_is_loopback,
 };
 
 int ph__tcp_new(ph_loop *l, ph__tcp **out) {

@@ -288,6 +288,7 @@ enum { PH__OWNER_DIAG = 1, PH__OWNER_PROC = 2 }; /* sources of the answer, tried
 /* The user who owns the socket at the other end. PH_EUNREACHABLE: the peer is not on loopback;
  * PH_ENOTFOUND: no process holds that socket, or the kernel does not say; PH_EFILES */
 int ph__peer_owner(int fd, unsigned sources, uid_t *out) PH_MUST_CHECK;
+bool ph__peer_is_loopback(int fd);
 
 /* ---- resend.c ---- */
 

@@ -134,7 +134,7 @@ static ph_tls_config config(const char *cert, const char *key, const char *ca) {
   return certs_config(&files, cert, key, ca);
 }
 
-/* cert NULL: this side has no TLS */
+/* With neither `cert` nor `rekey`, a side has no TLS. */
 static void begin(world *w, ph_tls_config a, ph_tls_config b) {
   memset(w, 0, sizeof *w);
   current = w;
@@ -151,7 +151,7 @@ static void begin(world *w, ph_tls_config a, ph_tls_config b) {
     ph_memnet_env(w->m, i, &w->te.env, &w->env[i]);
     s->t = w->wire[i];
     char why[PH_TLS_WHY];
-    if (w->cfg[i].cert)
+    if (w->cfg[i].cert || w->cfg[i].rekey)
       assert_int_equal(ph_tls_new(&w->env[i], w->wire[i], &w->cfg[i], why, &s->t), 0);
     s->t->ev = (ph_transport_events){.ctx = s,
                                      .on_accept = on_accept,
@@ -173,7 +173,7 @@ static void end(world *w) {
   for (int i = 0; i < 2; i++) {
     side *s = &w->side[i];
     if (s->c) s->t->ops->close(s->t, s->c, 0);
-    if (w->cfg[i].cert) ph_tls_free(s->t);
+    if (s->t != w->wire[i]) ph_tls_free(s->t);
     free(s->data);
   }
   free(w->stolen);
@@ -572,11 +572,10 @@ static void an_idle_connection_is_small(void **state) {
   end(&w);
 }
 
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void fail_each_allocation(ph_tls_config cfg) {
   for (long n = 1;; n++) {
     world w;
-    begin(&w, lax(), lax());
+    begin(&w, cfg, cfg);
     side *s = &w.side[0];
     te_fail_in(&w.te, n);
     if (s->t->ops->dial(s->t, "mem:1", 1000, s, &s->c) < 0) s->c = NULL;
@@ -590,6 +589,12 @@ static void each_allocation_may_fail(void **state) {
     end(&w);
     if (!tripped) break;
   }
+}
+
+static void each_allocation_may_fail(void **state) {
+  (void)state;
+  fail_each_allocation(lax());
+  fail_each_allocation((ph_tls_config){.rekey = 1000}); /* without a certificate */
 }
 
 static int make_files(void **state) {

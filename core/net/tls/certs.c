@@ -174,6 +174,7 @@ static int on_verify(int good, X509_STORE_CTX *store) {
   }
   const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
   ph__tls *t = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+  if (ph__tls_is_anonymous(t, ssl)) return 1;
   char subject[PH_TLS_WHY / 2];
   ph__tls_subject(X509_STORE_CTX_get0_cert(store), subject, sizeof subject);
   snprintf(t->why, sizeof t->why, "its certificate %s is refused: %s", subject,
@@ -181,14 +182,16 @@ static int on_verify(int good, X509_STORE_CTX *store) {
   return 0;
 }
 
-static SSL_CTX *new_context(ph__tls *t) {
+SSL_CTX *ph__tls_new_context(ph__tls *t) {
   SSL_CTX *ctx = SSL_CTX_new(TLS_method());
   if (!ctx) return NULL;
   SSL_CTX_set_app_data(ctx, t);
   SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_max_cert_list(ctx, CHAIN_MOST);
   SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verify);
+  SSL_CTX_set_alpn_select_cb(ctx, ph__tls_select, t);
+  if (t->t.has_certificate)
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verify);
   /* An intermediate CA in `ca` is trusted without the root that has signed it. */
   if (X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN) &&
       SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) && SSL_CTX_set_num_tickets(ctx, 0))
@@ -199,7 +202,7 @@ static SSL_CTX *new_context(ph__tls *t) {
 
 /* NULL: no memory, or a `problem` with the files */
 static SSL_CTX *context_of(ph__tls *t, const contents *all, char *problem) {
-  SSL_CTX *ctx = new_context(t);
+  SSL_CTX *ctx = ph__tls_new_context(t);
   problem[0] = '\0';
   ERR_clear_error();
   if (!ctx || (!is_useless(t, all, CA, each_cert(all, CA, ctx, add_ca), problem) &&

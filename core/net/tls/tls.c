@@ -1,7 +1,8 @@
 /* Connections: TLS between the bytes of the inner transport and those of the user.
  *
  *   dialled:   DIALLING -> FIRST -> SHAKING -> OPEN
- *              no TLS there: again DIALLING -> CLEAR
+ *              no TLS there, or none without a certificate: again DIALLING -> CLEAR
+ *              over loopback, without a certificate: DIALLING -> CLEAR
  *   accepted:  FIRST -> SHAKING -> OPEN, or FIRST -> CLEAR
  *
  * FIRST: the other side's first byte will tell whether it speaks TLS. FAILED: TLS is over, and the
@@ -14,6 +15,7 @@
 
 enum {
   SHAKE_MOST = 32 * 1024, /* bytes that a handshake may take */
+  PLAIN = 64 * 1024,      /* bytes that are decrypted for one callback */
   REKEY = 4 * 1024 * 1024 /* RFC 8446, 5.5: a key of AES-GCM is good for 24 million records */
 };
 
@@ -30,13 +32,16 @@ typedef struct conn {
   SSL *ssl; /* SHAKING and later */
   conn_state state;
   bool client, in_clear; /* in_clear: dialled again without TLS */
-  bool closed;           /* by its user, from inside a callback */
-  int calls;             /* callbacks under way */
-  size_t shaken;         /* bytes that the handshake has taken */
-  uint64_t records;      /* sent with the present key */
+  bool requires_tls;     /* client: it must not be dialled again without */
+  bool is_loopback;
+  bool closed;      /* by its user, from inside a callback */
+  int calls;        /* callbacks under way */
+  size_t shaken;    /* bytes that the handshake has taken */
+  uint64_t records; /* sent with the present key */
   uint64_t timeout_ms;
-  char caller[64]; /* accepted: its address, for the log */
-  char target[];   /* client: to dial it again */
+  char caller[64];  /* accepted: its address, for the log */
+  char address[80]; /* client: where the target has led; "": unknown */
+  char target[];    /* client: to dial it again */
 } conn;
 
 static ph__tls *tls_of(ph_transport *t) {
@@ -86,41 +91,6 @@ static bool leave(conn *c, bool over) {
   return false;
 }
 
-/* ---- who dials ---- */
-
-/* The first message of TLS lists the application protocols that a dialler speaks (ALPN). Those
- * without TLS can find them too: "phub of <address>", and "clear" where TLS is not required. */
-static const char caller_is[] = "phub of ", and_clear[] = "\5clear";
-
-static void set_hello(ph__tls *t, const char *address) {
-  size_t n = sizeof caller_is - 1 + strlen(address);
-  t->hello_n = 0;
-  if (n > UINT8_MAX) return;
-  int all = snprintf((char *)t->hello, sizeof t->hello, "%c%s%s%s", (int)n, caller_is, address,
-                     t->required ? "" : and_clear);
-  t->hello_n = (unsigned)all;
-}
-
-/* A record has a type, a version and a length before its contents (RFC 8446, section 5.1). */
-static bool is_partial_record(const uint8_t *p, size_t n) {
-  return n < SSL3_RT_HEADER_LENGTH || n - SSL3_RT_HEADER_LENGTH < (size_t)(p[3] << 8 | p[4]);
-}
-
-bool ph_tls_caller(const uint8_t *p, size_t n, char *out, size_t size) {
-  const uint8_t *at = memmem(p, n, caller_is, sizeof caller_is - 1), *end = p + n;
-  if (!at || at == p) return is_partial_record(p, n);
-  size_t length = at[-1], skip = sizeof caller_is - 1, more = sizeof and_clear - 1;
-  if (length <= skip || length - skip >= size) return false;
-  if (length > (size_t)(end - at)) return is_partial_record(p, n);
-  for (size_t i = skip; i < length; i++)
-    if (at[i] <= ' ' || at[i] > '~') return false;
-  memcpy(out, at + skip, length - skip);
-  out[length - skip] = '\0';
-  at += length;
-  if ((size_t)(end - at) < more) return is_partial_record(p, n);
-  return memcmp(at, and_clear, more) == 0;
-}
-
 /* ---- bytes for OpenSSL ---- */
 
 static int bio_read(BIO *b, char *to, int size) {
@@ -158,9 +128,20 @@ static int send_out(conn *c) {
   return err;
 }
 
+/* Without a certificate, this waits for the first use of TLS, which loopback never makes. */
+static int prepare(ph__tls *t) {
+  if (!t->plain) t->plain = ph_alloc(&t->env, PLAIN);
+  if (!t->method) t->method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "phub");
+  bool is_ready = t->plain && t->method && BIO_meth_set_read(t->method, bio_read) &&
+                  BIO_meth_set_write(t->method, bio_write) &&
+                  BIO_meth_set_ctrl(t->method, bio_ctrl);
+  return is_ready ? 0 : PH_ENOMEM;
+}
+
 static int start_tls(conn *c) {
   ph__tls *t = c->t;
-  int err = ph__tls_refresh(t);
+  int err = prepare(t);
+  if (!err) err = t->t.has_certificate ? ph__tls_refresh(t) : ph__tls_anonymous(t, !c->client);
   if (err < 0) return err;
   BIO *b = BIO_new(t->method);
   if (b) c->ssl = SSL_new(t->ctx);
@@ -175,7 +156,7 @@ static int start_tls(conn *c) {
   X509_VERIFY_PARAM_set_time(SSL_get0_param(c->ssl), (time_t)(ph_wall(&t->env) / 1000));
   if (c->client) {
     SSL_set_connect_state(c->ssl);
-    if (t->hello_n && SSL_set_alpn_protos(c->ssl, t->hello, t->hello_n)) return PH_ENOMEM;
+    if (t->offer_n && SSL_set_alpn_protos(c->ssl, t->offer, t->offer_n)) return PH_ENOMEM;
   } else {
     SSL_set_accept_state(c->ssl);
   }
@@ -184,15 +165,25 @@ static int start_tls(conn *c) {
 
 /* ---- the end ---- */
 
+#define NEEDS_CERTIFICATE "it requires a certificate, and this node has none"
+
+/* True if the other side has not agreed to do without the certificate that this node lacks. */
+static bool lacks_certificate(const conn *c) {
+  return !c->t->t.has_certificate && !ph__tls_is_anonymous(c->t, c->ssl);
+}
+
 /* For the log: what OpenSSL says of the call that has just failed. */
 static void explain(const conn *c, int failure) {
   ph__tls *t = c->t;
   unsigned long e = ERR_peek_error();
   int reason = ERR_GET_REASON(e);
   const char *text = ERR_reason_error_string(e);
+  bool is_alert = ERR_GET_LIB(e) == ERR_LIB_SSL && reason > SSL_AD_REASON_OFFSET;
   if (t->why[0])
     return; /* a certificate that was refused here */
-  else if (ERR_GET_LIB(e) == ERR_LIB_SSL && reason > SSL_AD_REASON_OFFSET)
+  else if (is_alert && lacks_certificate(c))
+    snprintf(t->why, sizeof t->why, NEEDS_CERTIFICATE);
+  else if (is_alert)
     snprintf(t->why, sizeof t->why, "the other side refuses: %s",
              SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET));
   else if (failure == SSL_ERROR_ZERO_RETURN)
@@ -227,8 +218,29 @@ static void dial_in_clear(conn *c) {
   close_inner(c, 0);
   c->state = DIALLING;
   c->in_clear = true;
-  int err = t->inner->ops->dial(t->inner, c->target, c->timeout_ms, c, &c->inner);
+  SSL_free(c->ssl);
+  c->ssl = NULL;
+  char address[sizeof c->address]; /* a name may lead to another node next time */
+  memcpy(address, c->address, sizeof address);
+  const char *target = address[0] ? address : c->target;
+  int err = t->inner->ops->dial(t->inner, target, c->timeout_ms, c, &c->inner);
   if (err < 0) fail_dial(c, err);
+}
+
+/* A dial cannot have TLS, for that reason. */
+static void fall_back(conn *c, const char *why) {
+  if (c->requires_tls)
+    refuse_for(c, why);
+  else
+    dial_in_clear(c);
+}
+
+/* Ends an accepted connection without an answer, and without a line in the log. */
+static void hang_up(conn *c) {
+  const ph_transport_events *ev = &c->t->t.ev;
+  close_inner(c, 0);
+  ev->on_close(ev->ctx, outer(c), c->user, PH_ECLOSED);
+  c->closed = true;
 }
 
 /* ---- in ---- */
@@ -236,7 +248,18 @@ static void dial_in_clear(conn *c) {
 /* One step of the handshake; false: no further step at the moment. */
 static bool shake(conn *c) {
   const ph_transport_events *ev = &c->t->t.ev;
+  c->t->hangs_up = false;
   int rc = SSL_do_handshake(c->ssl), failure = SSL_get_error(c->ssl, rc);
+  if (c->t->hangs_up) {
+    ph_buf_reset(&c->t->out);
+    hang_up(c);
+    return false;
+  }
+  if (rc == 1 && c->client && lacks_certificate(c)) {
+    ph_buf_reset(&c->t->out); /* the server would log the missing certificate */
+    fall_back(c, NEEDS_CERTIFICATE);
+    return false;
+  }
   int err = send_out(c);
   if (rc != 1 && failure != SSL_ERROR_WANT_READ) {
     explain(c, failure);
@@ -261,8 +284,8 @@ static bool read_some(conn *c) {
   const ph_transport_events *ev = &t->t.ev;
   size_t have = 0, n;
   int rc = 1, failure = 0;
-  while (rc == 1 && have < sizeof t->plain && (!have || has_more(c))) {
-    rc = SSL_read_ex(c->ssl, t->plain + have, sizeof t->plain - have, &n);
+  while (rc == 1 && have < PLAIN && (!have || has_more(c))) {
+    rc = SSL_read_ex(c->ssl, t->plain + have, PLAIN - have, &n);
     if (rc == 1) have += n;
   }
   if (rc != 1) {
@@ -312,13 +335,9 @@ static void feed(conn *c, const uint8_t *p, size_t n) {
 
 /* The other side's first byte; false: there is nothing more to do with what has come. */
 static bool first(conn *c, const uint8_t *p, size_t n) {
-  const ph__tls *t = c->t;
   bool speaks_tls = ph_tls_begins(*p);
   if (c->client && !speaks_tls) {
-    if (t->required)
-      refuse_for(c, "it does not speak TLS");
-    else
-      dial_in_clear(c);
+    fall_back(c, "it does not speak TLS");
     return false;
   }
   c->state = speaks_tls ? SHAKING : CLEAR;
@@ -345,12 +364,18 @@ static void on_data(void *ctx, ph_conn *inner, void *user, const uint8_t *p, siz
 
 /* ---- the inner transport's other events ---- */
 
+static bool is_inner_loopback(const conn *c) {
+  ph_transport *inner = c->t->inner;
+  return inner->ops->is_loopback && inner->ops->is_loopback(inner, c->inner);
+}
+
 static void *on_accept(void *ctx, ph_conn *inner) {
   ph__tls *t = ctx;
   conn *c = conn_new(t, "", NULL);
   if (!c) return NULL;
   c->inner = inner;
   c->state = FIRST;
+  c->is_loopback = is_inner_loopback(c);
   enter(c);
   c->user = t->t.ev.on_accept(t->t.ev.ctx, outer(c));
   if (!c->user && !c->closed) c->inner = NULL; /* the inner transport closes it */
@@ -367,7 +392,9 @@ static void on_dialled(void *ctx, ph_conn *inner, void *user, int err) {
     return;
   }
   enter(c);
-  if (c->in_clear) {
+  c->is_loopback = is_inner_loopback(c);
+  bool needs_no_tls = c->is_loopback && !t->t.has_certificate && !c->requires_tls;
+  if (c->in_clear || needs_no_tls) {
     c->state = CLEAR;
     t->t.ev.on_dialled(t->t.ev.ctx, outer(c), c->user, 0);
   } else if ((err = start_tls(c)) < 0) {
@@ -386,7 +413,9 @@ static void on_close(void *ctx, ph_conn *inner, void *user, int reason) {
   (void)inner;
   c->inner = NULL;
   if (c->client && c->state == FIRST && !t->required) {
-    dial_in_clear(c);
+    enter(c);
+    fall_back(c, "it asks for TLS, but connections that begin with TLS are closed");
+    (void)leave(c, false);
   } else if (c->client && c->state < OPEN) {
     fail_dial(c, reason);
   } else {
@@ -407,8 +436,10 @@ static void on_drain(void *ctx, ph_conn *inner, void *user) {
 }
 
 static bool wants(void *ctx, void *user, const char *address) {
-  const conn *c = user;
+  conn *c = user;
   const ph__tls *t = ctx;
+  bool fits = strlen(address) < sizeof c->address;
+  strcpy(c->address, fits ? address : "");
   return !t->t.ev.wants || t->t.ev.wants(t->t.ev.ctx, c->user, address);
 }
 
@@ -421,7 +452,7 @@ static int op_listen(ph_transport *tr, const char *address, char *bound, size_t 
 
 static int op_announce(ph_transport *tr, const char *name, const char *address) {
   ph_transport *inner = tls_of(tr)->inner;
-  if (name) set_hello(tls_of(tr), address);
+  if (name) ph__tls_set_offer(tls_of(tr), address);
   return inner->ops->announce(inner, name, address);
 }
 
@@ -436,6 +467,7 @@ static int op_dial(ph_transport *tr, const char *target, uint64_t timeout_ms, vo
   conn *c = conn_new(t, target, user);
   if (!c) return PH_ENOMEM;
   c->client = true;
+  c->requires_tls = t->required;
   c->timeout_ms = timeout_ms;
   int err = t->inner->ops->dial(t->inner, target, timeout_ms, c, &c->inner);
   if (err < 0) {
@@ -492,15 +524,9 @@ static void op_remote(ph_transport *tr, ph_conn *pc, char *out, size_t size) {
   if (!out[0] && c->inner) inner->ops->remote(inner, c->inner, out, size);
 }
 
-static int op_vouch(ph_transport *tr, ph_conn *pc, const char *name, uint8_t binding[PH_BINDING],
-                    const char **why) {
-  ph__tls *t = tls_of(tr);
-  const conn *c = conn_of(pc);
-  *why = t->doubt;
-  if (c->state != OPEN) {
-    snprintf(t->doubt, sizeof t->doubt, "it does not speak TLS");
-    return t->required ? PH_ETLS : 0;
-  }
+/* If not, `doubt` says why. */
+static bool is_certified(const conn *c, const char *name) {
+  ph__tls *t = c->t;
   X509 *cert = SSL_get_peer_certificate(c->ssl);
   bool good = cert && (!t->check_name || !name || ph__tls_names(cert, name));
   if (!good) {
@@ -510,7 +536,20 @@ static int op_vouch(ph_transport *tr, ph_conn *pc, const char *name, uint8_t bin
              subject);
   }
   X509_free(cert);
-  if (!good) return PH_ETLS;
+  return good;
+}
+
+static int op_vouch(ph_transport *tr, ph_conn *pc, const char *name, uint8_t binding[PH_BINDING],
+                    const char **why) {
+  ph__tls *t = tls_of(tr);
+  const conn *c = conn_of(pc);
+  *why = t->doubt;
+  if (c->state != OPEN) {
+    snprintf(t->doubt, sizeof t->doubt, "it does not speak TLS");
+    return t->required ? PH_ETLS : 0;
+  }
+  bool checks_certificate = t->t.has_certificate && !ph__tls_is_anonymous(t, c->ssl);
+  if (checks_certificate && !is_certified(c, name)) return PH_ETLS;
   if (SSL_export_keying_material(c->ssl, binding, PH_BINDING, BINDING_LABEL, strlen(BINDING_LABEL),
                                  NULL, 0, 0) != 1)
     return PH_ECRYPTO;
@@ -521,6 +560,16 @@ static int op_check_user(ph_transport *tr, ph_conn *pc, bool only_asks, const ch
   ph_transport *inner = tls_of(tr)->inner;
   if (!inner->ops->check_user) return 0;
   return inner->ops->check_user(inner, conn_of(pc)->inner, only_asks, why);
+}
+
+static bool op_is_loopback(ph_transport *tr, ph_conn *pc) {
+  (void)tr;
+  return conn_of(pc)->is_loopback;
+}
+
+static void op_require_tls(ph_transport *tr, ph_conn *pc) {
+  (void)tr;
+  conn_of(pc)->requires_tls = true;
 }
 
 /* ---- life ---- */
@@ -536,19 +585,18 @@ static const ph_transport_ops ops = {
     .remote = op_remote,
     .vouch = op_vouch,
     .check_user = op_check_user,
+    .is_loopback = op_is_loopback,
+    .require_tls = op_require_tls,
 };
 
-static int make(ph__tls *t, const ph_tls_config *cfg) {
+static int load_files(ph__tls *t, const ph_tls_config *cfg) {
   const char *const names[PH__TLS_FILES] = {cfg->cert, cfg->key, cfg->ca};
   for (int i = 0; i < PH__TLS_FILES; i++) {
     t->files[i] = ph_strndup(&t->env, names[i], strlen(names[i]));
     if (!t->files[i]) return PH_ENOMEM;
   }
-  t->method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "phub");
-  if (!t->method || !BIO_meth_set_read(t->method, bio_read) ||
-      !BIO_meth_set_write(t->method, bio_write) || !BIO_meth_set_ctrl(t->method, bio_ctrl))
-    return PH_ENOMEM;
-  return ph__tls_refresh(t);
+  int err = prepare(t);
+  return err < 0 ? err : ph__tls_refresh(t);
 }
 
 int ph_tls_new(const ph_env *env, ph_transport *inner, const ph_tls_config *cfg,
@@ -559,11 +607,13 @@ int ph_tls_new(const ph_env *env, ph_transport *inner, const ph_tls_config *cfg,
   t->env = *env;
   t->t.ops = &ops;
   t->inner = inner;
-  t->required = cfg->required;
+  t->t.has_certificate = cfg->cert != NULL;
+  t->required = cfg->cert && cfg->required;
   t->check_name = cfg->check_name;
   t->rekey = cfg->rekey ? cfg->rekey : REKEY;
   ph_buf_init(&t->out, &t->env);
-  int err = make(t, cfg);
+  if (!t->required) ph__tls_set_offer(t, "hidden:0"); /* until a node announces its address */
+  int err = cfg->cert ? load_files(t, cfg) : 0;
   if (err < 0) {
     memcpy(why, t->problem, PH_TLS_WHY);
     ph_tls_free(&t->t);
@@ -585,6 +635,7 @@ void ph_tls_free(ph_transport *tr) {
   ph__tls *t = tls_of(tr);
   SSL_CTX_free(t->ctx);
   BIO_meth_free(t->method);
+  ph_free(&t->env, t->plain);
   for (int i = 0; i < PH__TLS_FILES; i++) ph_free(&t->env, t->files[i]);
   ph_buf_deinit(&t->out);
   ph_env env = t->env;

@@ -1,13 +1,17 @@
-/* TLS 1.3 around another transport: the same connections, encrypted, with a certificate on both
- * sides.
+/* TLS 1.3 around another transport: the same connections, encrypted.
  *
  * The connection's user sees a stream of bytes as before. `vouch` tells what the certificate says
  * of a node, and gives bytes that only the two ends of this connection know. A connection that TLS
  * does not go on with ends by on_refused, with the reason.
  *
- * With required = false this transport also talks to nodes without TLS. An accepted connection
- * shows by its first byte which it is. A dialled node that has no TLS answers in clear or closes at
- * once, and is dialled again without TLS.
+ * Two nodes with certificates check each other's. If one has none, and the other requires none, the
+ * connection is anonymous: its user must authenticate the bytes from `vouch`. A node without a
+ * certificate dials loopback addresses in clear text.
+ *
+ * Unless it requires certificates, this transport also talks to nodes without TLS. An accepted
+ * connection shows by its first byte which it is. A dialled node that has no TLS answers in clear
+ * or closes at once, and is dialled again without TLS. Anybody on the path can cause that, so the
+ * user must find out whether the other side could have encrypted.
  *
  * Certificates are read when a connection begins: three small files, while the loop waits. They are
  * parsed again only when they have changed, and the last good ones stay in use while the new ones
@@ -24,8 +28,8 @@
 #include "net/transport.h"
 
 typedef struct ph_tls_config {
-  const char *cert, *key, *ca; /* PEM files; see doc/api/node.md */
-  bool required;               /* no connection without TLS */
+  const char *cert, *key, *ca; /* PEM files; see doc/api/node.md. All NULL: no certificate */
+  bool required;               /* with a certificate: no connection without the peer's */
   bool check_name;             /* a certificate must name the node, or its host */
   uint64_t rekey;              /* records after which a side changes its key; 0: 4 million */
 } ph_tls_config;

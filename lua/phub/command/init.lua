@@ -66,8 +66,8 @@ local function list_commands()
 
 Run phub COMMAND --help for the options of a command.
 
-The cluster's cookie is read from PHUB_COOKIE, or from the file named by PHUB_COOKIE_FILE. For TLS, set PHUB_TLS_CERT,
-PHUB_TLS_KEY and PHUB_TLS_CA to the paths of the files.
+The cluster's cookie is read from PHUB_COOKIE, or from the file named by PHUB_COOKIE_FILE. Connections between hosts
+are encrypted, unless PHUB_TLS=false. For certificates, set PHUB_TLS_CERT, PHUB_TLS_KEY and PHUB_TLS_CA to their paths.
 
 Exit codes: 0 success, 1 the operation or check failed, 2 invalid usage, 3 no node could be reached or chosen.]]
 end

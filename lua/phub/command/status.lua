@@ -45,11 +45,25 @@ local function show_zones(status)
   end
 end
 
+local LINK_TITLES = { clear = "links in clear text", tls = "encrypted links" }
+
+---@param status phub.inspect.status
+local function show_links(status)
+  for _, protection in ipairs(sorted_keys(LINK_TITLES)) do
+    local nodes = {}
+    for _, node in ipairs(sorted_keys(status.links or {})) do
+      if status.links[node] == protection then table.insert(nodes, node) end
+    end
+    if nodes[1] then out.line(out.plain(("%s: %s"):format(LINK_TITLES[protection], table.concat(nodes, " ")))) end
+  end
+end
+
 local function show(status)
   out.line(("%s at %s, phub %s"):format(out.plain(status.node), status.address, status.version))
   local nodes = status.nodes[2] and #status.nodes .. " nodes" or "1 node"
   out.line(("%s in view: %s"):format(nodes, out.plain(table.concat(status.nodes, " "))))
   if status.cluster then out.line("cluster " .. out.plain(status.cluster)) end
+  show_links(status)
   show_zones(status)
   local rows = { { "HUB", "NODE", "CHILDREN", "WAITING" } }
   for _, hub in ipairs(status.hubs) do

@@ -39,6 +39,7 @@ local inspect = {}
 ---@field errors? phub.inspect.recent_error[]  likewise, if methods have failed
 ---@field zones? table<string, string>  likewise, by node, if any has one
 ---@field tasks? phub.inspect.task_counts  likewise, if actors have any
+---@field links? table<string, "tls"|"clear">  likewise, of this node, except for those in clear text on loopback
 
 ---@class phub.inspect.place  where instances run, or what children without one wait for
 ---@field hub string
@@ -91,6 +92,17 @@ end
 
 inspect.hubs = hubs_of
 
+---@param nodes string[]
+---@return table<string, "tls"|"clear">?
+local function links_to(nodes)
+  local links = {}
+  for _, node in ipairs(nodes) do
+    local protection = core.link_protection(node)
+    if protection ~= "loopback" then links[node] = protection end
+  end
+  return next(links) and links
+end
+
 ---@param timeout? number  ms for other nodes to report their problems; nil: no problems are listed
 ---@return phub.inspect.status
 function inspect.status(timeout)
@@ -101,7 +113,8 @@ function inspect.status(timeout)
   local found, errors, zones
   if timeout then found, errors, zones = problems.all(hubs, timeout) end
   return { node = core.node_self(), address = core.node_address(), version = core.version, nodes = nodes, hubs = hubs,
-    problems = found, zones = zones, errors = errors and errors[1] and errors, tasks = timeout and tasks.count() }
+    problems = found, zones = zones, errors = errors and errors[1] and errors, tasks = timeout and tasks.count(),
+    links = timeout and links_to(nodes) }
 end
 
 --- Calls each(ids, place) for some children at a time, in no order. They have no table each, as there may be a million.

@@ -26,14 +26,14 @@ local schema = require "phub.internal.schema"
 ---@field offload_threads? integer  threads that process.offload may use, default 4
 ---@field exit_when_replaced? boolean  end the program once another process has taken the name, default false
 ---@field shell? boolean  accept `phub shell`, which runs any code in this node; default false
----@field tls? phub.node.tls  encrypts the connections with other nodes
+---@field tls? phub.node.tls|false  certificates; false: clear text, also between hosts
 ---@field status? string|phub.node.status  "host:port": serves health, metrics and a page over HTTP
 
 ---@class phub.node.tls
 ---@field cert string  file with this node's certificate (PEM), and intermediate ones
 ---@field key string  file with the key of the certificate
 ---@field ca string  file with the certificates of those who may sign nodes' certificates
----@field required? boolean  false: also talk to nodes without TLS; default true
+---@field required? boolean  false: also talk to nodes without a certificate; default true
 ---@field check_name? boolean  false: a certificate of the CA is good for any node; default true
 
 ---@class phub.node.status
@@ -148,7 +148,8 @@ end
 local TLS = { cert = "string", key = "string", ca = "string", required = "boolean", check_name = "boolean" }
 
 local function tls(value)
-  if type(value) ~= "table" then return "a table expected" end
+  if value == false then return end
+  if type(value) ~= "table" then return "a table or false expected" end
   for k, v in pairs(value) do
     if not TLS[k] then return ("%s: unknown option"):format(tostring(k)) end
     if type(v) ~= TLS[k] then return ("%s: a %s expected"):format(k, TLS[k]) end

@@ -66,6 +66,14 @@ static int node_is_relayed(lua_State *L) {
   return 1;
 }
 
+/* link_protection(name) -> "tls", "loopback", "clear", or nil without a direct link */
+static int link_protection(lua_State *L) {
+  static const char *const names[] = {
+      [PH_LINK_CLEAR] = "clear", [PH_LINK_LOOPBACK] = "loopback", [PH_LINK_TLS] = "tls"};
+  lua_pushstring(L, names[ph_rt_protection(lph_get(L)->rt, luaL_checkstring(L, 1))]);
+  return 1;
+}
+
 /* ---- A hub ----------------------------------------------------------------------------------- */
 
 static void set_flag(lua_State *L, const char *key, bool value) {
@@ -287,6 +295,7 @@ const luaL_Reg lph_inspect_functions[] = {{"counters", counters},
                                           {"node_remembers", node_remembers},
                                           {"nodes_are_linked", nodes_are_linked},
                                           {"node_is_relayed", node_is_relayed},
+                                          {"link_protection", link_protection},
                                           {"hub_stats", hub_stats},
                                           {"hub_is_joining", hub_is_joining},
                                           {"hub_readiness", hub_readiness},

@@ -55,11 +55,12 @@ static void field_cookies(lua_State *L, ph_cluster_config *c, ph_cookie old[PH_M
   lua_pop(L, 1);
 }
 
-/* tls = { cert, key, ca, required, check_name }, or nothing. 0, or an error on the stack. */
+/* tls = { cert, key, ca, required, check_name }, false, or nothing. 0, or an error on the stack. */
 static int field_tls(lua_State *L, lph_ctx *ctx) {
   ph_tls_config c = {0};
   char why[PH_TLS_WHY];
   bool given = lua_getfield(L, 1, "tls") == LUA_TTABLE;
+  bool is_off = lua_isboolean(L, -1);
   const char *const keys[] = {"cert", "key", "ca"};
   const char **const to[] = {&c.cert, &c.key, &c.ca};
   for (int i = 0; i < 3 && given; i++) {
@@ -74,7 +75,7 @@ static int field_tls(lua_State *L, lph_ctx *ctx) {
     c.check_name = lua_toboolean(L, -1);
     lua_pop(L, 2);
   }
-  int rc = ph_rt_tls(ctx->rt, given ? &c : NULL, why);
+  int rc = ph_rt_tls(ctx->rt, is_off ? NULL : &c, why);
   lua_pop(L, 1);
   if (rc == PH_ECONFIG) return lph_error(L, PH_EOPTION, "tls: %s", why);
   return rc < 0 ? lph_error(L, rc, NULL) : 0;

@@ -43,7 +43,7 @@ void fz_hello(fz_conn *c, ph_buf *out) {
   fz_peer *p = c->peer;
   uint8_t nonce[32];
   te__random(&p->te, nonce, sizeof nonce);
-  ph_w_array(out, 12);
+  ph_w_array(out, 13);
   ph_w_uint(out, PH_M_HELLO);
   ph_w_cstr(out, "PHUB");
   ph_w_uint(out, PH_PROTOCOL_MIN);
@@ -54,6 +54,7 @@ void fz_hello(fz_conn *c, ph_buf *out) {
   ph_w_uint(out, PH_FEATURES_OWN);
   ph_w_bin(out, nonce, sizeof nonce);
   ph_w_uint(out, 4 * 1024 * 1024);
+  ph_w_bool(out, false);
   ph_w_bool(out, false);
   ph_w_bool(out, false);
 }

@@ -28,7 +28,7 @@ local function read_cookie()
 end
 
 -- Empty variables are refused rather than ignored: a missing secret must not turn encryption off.
-local function read_tls()
+local function read_certificates()
   for _, name in ipairs { "PHUB_TLS_CERT", "PHUB_TLS_KEY", "PHUB_TLS_CA" } do
     if os.getenv(name) == "" then return nil, name .. " is empty" end
   end
@@ -38,8 +38,19 @@ local function read_tls()
   return { cert = cert, key = key, ca = ca }
 end
 
+---@return phub.node.tls|false|nil
+---@return string? problem
+local function read_tls()
+  local certificates, problem = read_certificates()
+  local switch = settings.variable "PHUB_TLS"
+  if problem or not switch then return certificates, problem end
+  if switch ~= "false" then return nil, "PHUB_TLS must be false, or unset for encrypted links between hosts" end
+  if certificates then return nil, "PHUB_TLS=false contradicts PHUB_TLS_CERT; unset one of them" end
+  return false
+end
+
 --- The cookie, the files for TLS and the token of the status address, as phub.node.start takes them.
----@return { cookie?: string|string[], tls?: phub.node.tls, status_token?: string }?
+---@return { cookie?: string|string[], tls?: phub.node.tls|false, status_token?: string }?
 ---@return string? problem
 function settings.read()
   local cookie, problem = read_cookie()
