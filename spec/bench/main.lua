@@ -13,7 +13,7 @@ local report = require "spec.bench.report"
 local SECTIONS = {
   "start", "pauses", "single", "reads", "change", "move", "memory", "growth", "calls", "messages", "tls", "preempt",
   "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
-  "gateway", "events", "live", "segments",
+  "gateway", "events", "live", "segments", "encryption",
   "find", "websockets",
   "actor", "steady", "keys", "served", "everyday", "rows", "tasks", "failover",
   "observing", "tracing", "aged", "caches", "archive", "millions", "sizes", "latency", "casts",
