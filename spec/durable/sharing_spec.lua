@@ -6,7 +6,7 @@ local simulated_command = require "spec.support.simulated_command"
 local testing = require "phub.testing"
 
 local SEED = require "spec.support.seed"
-local SLEEP_MS = 2000
+local SLEEP_MS, EXPIRY_MS = 2000, 300000
 local SHARED, SPLIT = "{a={},b=#2,}", "{a={},b={},}"
 
 local SAVERS = {
@@ -90,6 +90,20 @@ describe("a table in several places of a state", function()
         assert.equal(step[2], cluster[1]:run(call, spec, step[1]))
         cluster[1]:run(crash, spec)
         assert.equal(step[2], cluster[1]:run(call, spec), spec.id)
+      end
+    end
+  end)
+
+  it("stays one while many idempotency keys expire", function()
+    for _, has_database in ipairs { false, true } do
+      local cluster <close> = new_cluster { nodes = 1, has_database = has_database }
+      for _, spec in ipairs { SAVERS[1], SAVERS[4] } do
+        cluster[1]:run(function()
+          call(spec, { share = true })
+          for i = 1, 200 do assert(phub.call("h", spec, {}, { key = "k" .. i, key_lifetime = 1000 })) end
+        end)
+        cluster:sleep(EXPIRY_MS)
+        assert.equal(SHARED, cluster[1]:run(call, spec), spec.id) -- it has slept since
       end
     end
   end)

@@ -263,9 +263,9 @@ end
 -- A sweep has many slices, so only the first one packs the state.
 local function expire_keys(self)
   local last_use = core.once_last_use(self.pid)
-  local packed = self.sweep and core.once_saved_state(self.pid)
+  local is_saved = self.sweep and core.once_has_state()
   keys.expire(self)
-  if packed then self:save(packed) else save(self) end
+  if is_saved then self:save() else save(self) end
   core.once_set_idle(not self.sweep)
   core.once_restore_last_use(self.pid, last_use)
 end

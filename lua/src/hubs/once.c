@@ -308,11 +308,14 @@ static int pack_state(lua_State *L) {
   return 2;
 }
 
-/* A server that has been killed may have missed some of its changes to records. */
+/* save([result of pack_state]). Without it, the saved state stays.
+ * A server that has been killed may have missed some of its changes to records. */
 static int save(lua_State *L) {
   lph_proc *lp = own_server(L);
-  ph_key state = check_packed(L, 1);
-  int err = lp->p->killed ? 0 : lph_save_packed(L, lp, state.p, state.n);
+  size_t n;
+  const char *packed = luaL_optlstring(L, 1, NULL, &n);
+  if (lp->p->killed) return 0;
+  int err = packed ? lph_save_packed(L, lp, packed, n) : lph_save_unchanged(L, lp);
   return err ? lph_raise(L, err, NULL) : 0;
 }
 

@@ -144,14 +144,25 @@ static int save_sharing(lph_proc *lp, ph_key record) {
   return ph_hub_record(lp->p, lph_sharing_key(), record);
 }
 
+static int save_attachments(lua_State *L, lph_proc *lp) {
+  int err = lph_timers_save(L, lp);
+  return err ? err : lph_save_subscriptions(lp);
+}
+
 int lph_save_packed(lua_State *L, lph_proc *lp, const void *packed, size_t n) {
   packed_state x = split(packed, n);
-  int err = lph_timers_save(L, lp);
-  if (!err) err = lph_save_subscriptions(lp);
+  int err = save_attachments(L, lp);
   if (!err) err = save_sharing(lp, x.sharing);
   if (!err) err = ph_hub_save(lp->p, x.state.p, x.state.n);
   if (!err && lp->has_records) lph_once_saved(lp, x.state.p, x.state.n);
   return err;
+}
+
+int lph_save_unchanged(lua_State *L, lph_proc *lp) {
+  int err = save_attachments(L, lp);
+  if (err) return err;
+  const ph_bytes *saved = rare_of(lp)->saved;
+  return saved ? ph_hub_save(lp->p, saved->data, saved->len) : PH_ENOMEM;
 }
 
 void lph_take_sharing(lua_State *L, lph_proc *lp, const ph_msg *m) {

@@ -11,6 +11,8 @@ int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) P
  * lph_is_saved read. */
 int lph_save_pack(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) PH_MUST_CHECK;
 int lph_save_packed(lua_State *L, lph_proc *lp, const void *packed, size_t n) PH_MUST_CHECK;
+/* For lph_proc.has_records: saves the timers and records, and keeps the state and its sharing. */
+int lph_save_unchanged(lua_State *L, lph_proc *lp) PH_MUST_CHECK;
 /* For lph_proc.has_records: true if saving that would change neither the state nor its sharing. */
 bool lph_is_saved(const lph_proc *lp, const void *packed, size_t n);
 /* The state of this PH_C_ALTER or PH_C_MERGE is on the top. Joins the copies of its shared tables.

@@ -276,7 +276,7 @@ local function send_releases(releases)
 end
 
 --- Saves a state with the timers and the changed records. Only for the server, whose messages wait for the commit.
----@param packed string
+---@param packed? string  the result of pack_state; nil: the saved state stays
 function Instance:save(packed)
   local releases = begin_save(self)
   core.once_save(packed)
