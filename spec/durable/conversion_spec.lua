@@ -163,6 +163,26 @@ describe("a plain child that is asked for as durable", function()
     end)
   end
 
+  it("gets the cast of an exactly_once sender, however late it converts", function()
+    local OBSTACLES = {
+      function() assert(phub.cast("h", "t", "pause")) end,
+      function() assert(phub.call("h", "t", "spoil")) end,
+    }
+    local sender = tabs.spec("sender", true)
+    sender.exactly_once = true
+    for _, obstacle in ipairs(OBSTACLES) do
+      local cluster <close> = new_cluster { has_database = true }
+      start_plain(cluster)
+      cluster[1]:run(obstacle)
+      assert.equal(0, cluster[2]:run(call, sender, { cast = DURABLE }))
+      cluster:sleep(tabs.PAUSE_MS)
+      cluster[1]:run(call, "t", "clean")
+      cluster:sleep(60000)
+      assert.is_true(cluster[1]:run(is_durable, "t"))
+      assert.equal(6, cluster[1]:run(call, "t", 0))
+    end
+  end)
+
   for option, reason in pairs { replicas = "^incompatible_strategies", static = "^invalid_child_spec.*child_specs" } do
     it("does not get the message if the hub's configuration keeps it plain: " .. option, function()
       local cluster <close> = new_cluster { [option] = true }

@@ -2,7 +2,7 @@
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 
-local tabs = {}
+local tabs = { PAUSE_MS = 8000 } -- longer than the default timeout of a message
 
 local function handle(state, request)
   if type(request) == "number" then
@@ -11,6 +11,8 @@ local function handle(state, request)
     state.callback = print
   elseif request == "clean" then
     state.callback = nil
+  elseif request == "pause" then
+    process.sleep(tabs.PAUSE_MS)
   elseif request == "listen" then
     gen_server.timer("bonus", 20000)
     assert(phub.topic.subscribe "tips")

@@ -6,6 +6,7 @@ local backlog = require "phub.once.delivery.backlog"
 local backoff = require "phub.internal.backoff"
 local batches = require "phub.once.delivery.batches"
 local cancels = require "phub.once.delivery.cancels"
+local conversion = require "phub.hub.conversion"
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
 local passive = require "phub.once.base.passive"
@@ -134,6 +135,12 @@ local function explain(message, err)
   return message.kind == "call" and refused or failed(tostring(err))
 end
 
+-- A cast stays in the outbox until its target is durable, because its sender could not learn of a later failure.
+local function convert_target(message)
+  local _, err = conversion.await(message.hub, message.to.id, ATTEMPT_MS)
+  return err and failed(tostring(err)) or UNKNOWN
+end
+
 -- The checkpoint lies between the ticket and its use. A later instance of this sender may have delivered the message,
 -- saved the outcome and released the receipt, so that the target issues a ticket again. That instance has also fenced
 -- this one before the ticket was issued, and so the checkpoint fails.
@@ -146,6 +153,8 @@ local function transmit(self, message, batch)
   if read and outcome ~= false then return outcome and outbox.answered(outcome) or UNKNOWN end
   local kind, err = values.kind_of(message.hub, message.to, ATTEMPT_MS)
   if not kind then return explain(message, err) end
+  local wants_durable = type(message.to) == "table" and message.to.durable
+  if kind == "plain" and wants_durable and message.kind ~= "call" then return convert_target(message) end
   if kind ~= "exactly_once" or message.kind == "send" then return PLAIN end
   local answer
   answer, err = request(message, message.to, { op = "prepare", id = message.id, batch = batch and batch.ids })
