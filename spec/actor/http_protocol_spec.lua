@@ -89,11 +89,14 @@ describe("phub.http", function()
     end
     assert.equal("POST /a%20b", follow "../a b".body)
     assert.equal("POST /%C3%A9", follow "/é".body:upper())
-    local headers = { Authorization = "a", Cookie = "c", Other = "o" }
+    local is_public = { Authorization = false, Cookie = false, ["X-Api-Key"] = false, ["Content-Signature"] = false,
+      Accept = true, Range = true, ["If-Range"] = true, ["Content-Type"] = true, ["Idempotency-Key"] = true }
+    local headers = {}
+    for name in pairs(is_public) do headers[name] = "value" end
     follow(url .. "/x", url, headers)
-    assert.same({ "a", "c", "o" }, { seen[#seen].Authorization, seen[#seen].Cookie, seen[#seen].Other })
+    for name in pairs(headers) do assert.equal("value", seen[#seen][name], name) end
     follow(other .. "/x", url, headers)
-    assert.same({ nil, nil, "o" }, { seen[#seen].Authorization, seen[#seen].Cookie, seen[#seen].Other })
+    for name in pairs(headers) do assert.equal(is_public[name] and "value" or nil, seen[#seen][name], name) end
     for to, wanted in pairs { ["/x"] = "Basic YTpi", [url .. "/x"] = "Basic YTpi", [other .. "/x"] = false } do
       follow(to, (url:gsub("//", "//a:b@")))
       assert.equal(wanted, seen[#seen].Authorization or false)

@@ -10,7 +10,16 @@ local transport = {}
 local MAX_REDIRECT_BODY = 1 << 20
 local NOT_MODIFIED = 304 -- is no redirect, even with a Location
 local DEFAULT_PORTS = { http = 80, https = 443 }
-local ONLY_FOR_ORIGIN = { authorization = true, cookie = true, host = true }
+
+-- Any other header may be a credential, as X-Api-Key is, so it goes only to the origin of the request.
+local FOR_ANY_ORIGIN = {}
+for name in ([[
+  accept accept-charset accept-encoding accept-language cache-control user-agent idempotency-key traceparent tracestate
+  content-digest content-disposition content-encoding content-language content-md5 content-range content-type
+  range if-match if-modified-since if-none-match if-range if-unmodified-since
+]]):gmatch "%S+" do
+  FOR_ANY_ORIGIN[name] = true
+end
 
 -- The scheme, host and port as one text, and the credentials with their "@". nil unless the URL is one of HTTP.
 local function origin_of(url)
@@ -50,7 +59,7 @@ local function redirect(outgoing, request, status, location)
   if becomes_get(outgoing.method, status) then outgoing.method, outgoing.body = "GET", nil end
   outgoing.url, outgoing.headers = location, {}
   for name, value in next, request.headers do
-    local is_private = origin ~= first_origin and ONLY_FOR_ORIGIN[name]
+    local is_private = origin ~= first_origin and not FOR_ANY_ORIGIN[name]
     local describes_dropped_body = request.body and not outgoing.body and name:find "^content%-"
     if not is_private and not describes_dropped_body then outgoing.headers[name] = value end
   end
