@@ -19,6 +19,7 @@ local exchange = {}
 ---@field deadline number  by core.now()
 ---@field idle_timeout? number
 ---@field is_direct? boolean  uses no proxy
+---@field allows_link_local? boolean
 ---@field is_fresh? boolean  needs a new connection
 ---@field stream? phub.http.stream  gets the body of a 2xx response
 ---@field interruption? phub.interruption
@@ -156,7 +157,7 @@ local function transfer(outgoing, decompresses)
   local is_repeatable = IDEMPOTENT[outgoing.method] or outgoing.headers["idempotency-key"] ~= nil
   local handle = core.curl_begin(client, waiter.id, escape(outgoing.url), outgoing.method,
     header_lines(outgoing.headers), outgoing.body, outgoing.max_size, outgoing.ca, decompresses, is_repeatable,
-    outgoing.is_fresh, outgoing.stream ~= nil, outgoing.is_direct)
+    outgoing.is_fresh, outgoing.stream ~= nil, outgoing.is_direct, outgoing.allows_link_local)
   local result
   do
     local _ <close> = handle

@@ -15,6 +15,7 @@ local options = {}
 ---@field timeout? number  ms for each attempt, default 30000
 ---@field idle_timeout? number  ms for which an attempt may send and receive nothing
 ---@field proxy? false  ignores the proxy that the environment names
+---@field link_local? boolean  allows link-local addresses, such as that of a cloud's metadata service
 ---@field retry_for? number  ms during which failed connections, timeouts, 429 and 5xx are repeated; default 0
 ---@field max_size? integer  bytes of the response's body, default 8 MiB
 ---@field redirects? integer  how many to follow, default 0
@@ -33,6 +34,7 @@ local options = {}
 ---@field timeout number
 ---@field idle_timeout? number
 ---@field is_direct boolean  uses no proxy
+---@field allows_link_local? boolean
 ---@field retry_for number
 ---@field max_size integer
 ---@field redirects integer
@@ -71,6 +73,7 @@ local RULES = {
   timeout = schema.ms,
   idle_timeout = function(ms) return not (type(ms) == "number" and ms > 0) and "milliseconds above 0" end,
   proxy = function(proxy) return proxy ~= false and "only the environment names a proxy: false" end,
+  link_local = schema.boolean,
   retry_for = schema.ms,
   max_size = schema.integer(0),
   redirects = schema.integer(0, 50),
@@ -122,7 +125,7 @@ function options.prepare(given)
     body = body or NEEDS_BODY[method] and "" or nil, timeout = given.timeout or TIMEOUT_MS,
     retry_for = given.retry_for or 0, max_size = given.max_size or MAX_SIZE, redirects = given.redirects or 0,
     ca = given.ca, step = given.step, on_line = given.on_line, has_max_size = given.max_size ~= nil,
-    idle_timeout = given.idle_timeout, is_direct = given.proxy == false,
+    idle_timeout = given.idle_timeout, is_direct = given.proxy == false, allows_link_local = given.link_local,
     limit = given.limit, cancellable = given.cancellable,
   }
 end

@@ -84,7 +84,7 @@ function transport.send(request, is_fresh)
     max_size = math.max(request.max_size, request.redirects > 0 and MAX_REDIRECT_BODY or 0), ca = request.ca,
     deadline = core.now() + request.timeout, is_fresh = is_fresh, stream = request.stream,
     interruption = request.interruption, completes_if_sent = request.completes_if_sent,
-    idle_timeout = request.idle_timeout, is_direct = request.is_direct }
+    idle_timeout = request.idle_timeout, is_direct = request.is_direct, allows_link_local = request.allows_link_local }
   for hop = 0, request.redirects do
     local outcome = run(outgoing)
     local response = outcome.response

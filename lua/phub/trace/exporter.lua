@@ -68,8 +68,9 @@ end
 local function post(batch)
   local resource = { ["service.instance.id"] = core.node_started() and core.node_self() or nil }
   for key, value in next, config.resource do resource[key] = value end
+  -- The operator has chosen this URL, and a host's own collector may have a link-local address.
   local request = assert(http_options.prepare { url = config.url, headers = config.headers, ca = config.ca,
-    body = otlp.request(resource, batch), timeout = config.timeout, retry_for = config.timeout })
+    body = otlp.request(resource, batch), timeout = config.timeout, retry_for = config.timeout, link_local = true })
   request.is_transient = is_transient
   local response, err = attempts.send(request)
   if not response then return assert(err).message end

@@ -1,5 +1,6 @@
 #include "io/curl.h"
 
+#include <arpa/inet.h>
 #include <curl/curl.h>
 #include <locale.h>
 #include <pthread.h>
@@ -15,6 +16,7 @@
 #include "base/list.h"
 #include "io/ca_bundle.h"
 #include "io/io.h"
+#include "io/link_local.h"
 #include "preempt/pieces.h"
 #include "values/values.h"
 
@@ -75,6 +77,8 @@ typedef struct transfer {
   bool has_head;      /* the headers of the final response are complete */
   bool streams;       /* the body of a 2xx response is read in parts */
   bool is_paused;     /* until the next `read` */
+  bool allows_link_local;
+  bool has_refused_address, has_accepted_address; /* of those that the host has */
   bool is_done, is_too_large;
   CURLcode result;
 } transfer;
@@ -279,13 +283,38 @@ static int on_connected(void *arg, char *remote, char *local, int remote_port, i
   return CURL_PREREQFUNC_OK;
 }
 
-/* Programs that the node starts must not inherit the connection. */
+/* Gets each address that libcurl is about to try, so no answer of a name server escapes the check.
+ * Programs that the node starts must not inherit the connection. */
 static curl_socket_t open_socket(void *arg, curlsocktype purpose, const struct curl_sockaddr *to) {
-  (void)arg, (void)purpose;
+  transfer *t = arg;
+  (void)purpose;
+  if (!t->allows_link_local && lph_is_link_local(&to->addr)) {
+    t->has_refused_address = true;
+    return CURL_SOCKET_BAD;
+  }
+  t->has_accepted_address = true;
   ph_stdio_hold();
   int fd = socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
   ph_stdio_release();
   return fd;
+}
+
+/* A proxy would hide such a host from open_socket. */
+static bool has_link_local_host(const char *text) {
+  struct sockaddr_in ipv4 = {.sin_family = AF_INET};
+  struct sockaddr_in6 ipv6 = {.sin6_family = AF_INET6};
+  const void *address = NULL;
+  char *host = NULL;
+  CURLU *url = curl_url();
+  if (url && curl_url_set(url, CURLUPART_URL, text, 0) == CURLUE_OK &&
+      curl_url_get(url, CURLUPART_HOST, &host, 0) == CURLUE_OK) {
+    host[strcspn(host, "]")] = '\0';
+    if (inet_pton(AF_INET, host, &ipv4.sin_addr) == 1) address = &ipv4;
+    if (host[0] == '[' && inet_pton(AF_INET6, host + 1, &ipv6.sin6_addr) == 1) address = &ipv6;
+  }
+  curl_free(host);
+  curl_url_cleanup(url);
+  return address && lph_is_link_local(address);
 }
 
 /* The functions that follow return true if libcurl has accepted all their settings. */
@@ -293,13 +322,14 @@ static curl_socket_t open_socket(void *arg, curlsocktype purpose, const struct c
 
 static bool set_callbacks(transfer *t) {
   return SET(PRIVATE, t) && SET(NOSIGNAL, 1L) && SET(OPENSOCKETFUNCTION, open_socket) &&
-         SET(HEADERFUNCTION, on_head) && SET(HEADERDATA, t) && SET(WRITEFUNCTION, on_body) &&
-         SET(WRITEDATA, t);
+         SET(OPENSOCKETDATA, t) && SET(HEADERFUNCTION, on_head) && SET(HEADERDATA, t) &&
+         SET(WRITEFUNCTION, on_body) && SET(WRITEDATA, t);
 }
 
+/* A kept connection skips open_socket, so none is kept that may lead to a link-local address. */
 static bool set_sending(transfer *t, bool is_fresh) {
   return SET(PREREQFUNCTION, on_connected) && SET(PREREQDATA, t) &&
-         SET(FRESH_CONNECT, (long)is_fresh);
+         SET(FRESH_CONNECT, (long)is_fresh) && SET(FORBID_REUSE, (long)t->allows_link_local);
 }
 
 /* For how many seconds libcurl may have cached this file of CAs: since the file has changed, but at
@@ -368,21 +398,22 @@ static int transfer_close(lua_State *L) {
 }
 
 /* begin(client, id, url, method, header lines, body, max_size, ca, decompresses, is_repeatable,
- * is_fresh, streams, is_direct) -> transfer */
+ * is_fresh, streams, is_direct, allows_link_local) -> transfer */
 static int transfer_begin(lua_State *L) {
   enum { CLIENT = 1, ID, URL, METHOD, HEADERS, BODY, MAX_SIZE, CA, DECODES, REPEATABLE, FRESH };
-  enum { STREAMS = FRESH + 1, DIRECT };
+  enum { STREAMS = FRESH + 1, DIRECT, LINK_LOCAL };
   const ph_env *env = lph_env(lph_get(L));
   client *c = luaL_checkudata(L, CLIENT, client_name);
   size_t n;
   const char *body = luaL_optlstring(L, BODY, NULL, &n), *ca = luaL_optstring(L, CA, NULL);
   luaL_checktype(L, HEADERS, LUA_TTABLE);
-  lua_settop(L, DIRECT);
+  lua_settop(L, LINK_LOCAL);
   transfer *t = lua_newuserdatauv(L, sizeof *t, 1);
   *t = (transfer){.client = c,
                   .id = luaL_checkinteger(L, ID),
                   .max_size = (size_t)luaL_checkinteger(L, MAX_SIZE),
                   .is_repeatable = lua_toboolean(L, REPEATABLE),
+                  .allows_link_local = lua_toboolean(L, LINK_LOCAL),
                   .streams = lua_toboolean(L, STREAMS)};
   ph_list_init(&t->queued);
   ph_list_init(&t->readable);
@@ -399,6 +430,11 @@ static int transfer_begin(lua_State *L) {
   if (is_set && lua_toboolean(L, DIRECT)) is_set = SET(PROXY, ""); /* overrides the environment */
   if (!is_set)
     return luaL_error(L, "libcurl lacks memory, or is older than the one that phub was built with");
+  if (!t->allows_link_local && has_link_local_host(lua_tostring(L, URL))) {
+    t->has_refused_address = true;
+    t->is_done = true;
+    return 1;
+  }
   if (ph_list_empty(&c->queue)) (void)eventfd_write(c->queue_event, 1);
   ph_list_push(&c->queue, &t->queued);
   return 1;
@@ -446,7 +482,10 @@ static void set_bytes(lua_State *L, const char *field, const ph_buf *b) {
 /* The message is a constant, because libcurl's detailed messages may quote the URL. */
 static void set_failure(lua_State *L, const transfer *t) {
   const char *code = code_of(t->result), *message = curl_easy_strerror(t->result);
-  if (is_too_large(t)) {
+  if (t->has_refused_address && !t->has_accepted_address) {
+    code = "invalid_option";
+    message = "the address is link-local, which needs the option link_local = true";
+  } else if (is_too_large(t)) {
     code = "too_large";
     message = "the response is too large";
   } else if (t->result == CURLE_OK || t->result == CURLE_ABORTED_BY_CALLBACK) {
