@@ -257,14 +257,17 @@ describe("phub serve", function()
   end)
 
   it("serves static files without a token, but nothing private or outside", function()
-    local outside = folders.new() .. "/outside.txt"
-    for _, name in ipairs { "sub", "counter" } do assert(uv.fs_mkdir(folder .. "/" .. name, 448)) end
-    for _, name in ipairs { "index.html", "sub/index.html", "a b.CSS", ".env", "counter/a" } do
-      folders.write(folder .. "/" .. name, name)
+    local pages, outside = folders.new(), folders.new() .. "/outside.txt"
+    for _, name in ipairs { "sub", "counter", "data" } do assert(uv.fs_mkdir(pages .. "/" .. name, 448)) end
+    for _, name in ipairs {
+      "index.html", "sub/index.html", "a b.CSS", ".env", "counter/a", "app.lua", "data/hub.db", "data/hub.db-wal",
+      "data/lock",
+    } do
+      folders.write(pages .. "/" .. name, name)
     end
     folders.write(outside, "outside")
-    assert(uv.fs_symlink(outside, folder .. "/link.txt"))
-    local args = { "--static", folder, "--storage", folder .. "/data" }
+    assert(uv.fs_symlink(outside, pages .. "/link.txt"))
+    local args = { "--static", pages, "--storage", folder .. "/data" }
     local visitor = gateway.at(gateway.serve(file, { secret = gateway.SECRET, args = args }).port)
     for path, name in pairs { ["/?v=1"] = "index.html", ["/sub/"] = "sub/index.html", ["/a%20b.CSS"] = "a b.CSS" } do
       local status, body, headers = visitor:get(path)
@@ -280,6 +283,70 @@ describe("phub serve", function()
       assert.equal(404, visitor:get("/" .. path), path)
     end
     assert.equal(401, (visitor:get "/counter/a"))
+  end)
+
+  it("serves no backup, archive, storage or secret that appears among the static files", function()
+    local pages = folders.new()
+    local node = gateway.serve(file,
+      { secret = gateway.SECRET, args = { "--static", pages, "--storage", folder .. "/data" } })
+    add(node)
+    for _, args in ipairs { { pages .. "/monday.png" }, { "--archive", pages .. "/archive" } } do
+      local backup = gateway.phub { "backup", "--at", node.name, table.unpack(args) }
+      assert.same({ code = 0 }, backup:wait(gateway.MS), backup.errors)
+    end
+    assert(uv.fs_mkdir(pages .. "/next.partial-Ab12Cd", 448))
+    local database = folders.read "spec/samples/storage-3/hub.db"
+    local paths = { "monday.png", "archive/1/" .. folders.names(pages .. "/archive/1")[1] }
+    for name, text in pairs {
+      ["copy.sqlite"] = database, log = folders.read(folder .. "/data/hub.db-wal"), ["monday.phub.gz"] = "\x1F\x8B",
+      ["dump.sql"] = "--\n-- PostgreSQL database dump\n", ["next.partial-Ab12Cd/a"] = "", env = "S=" .. gateway.SECRET,
+    } do
+      folders.write(pages .. "/" .. name, text)
+      table.insert(paths, name)
+    end
+    local visitor = gateway.at(node.port)
+    for _, path in ipairs(paths) do
+      assert.equal("file", uv.fs_stat(pages .. "/" .. path).type)
+      assert.equal(404, visitor:get("/" .. path), path)
+    end
+    folders.write(pages .. "/atlas.sqlite", database:sub(1, 68) .. "GPKG" .. database:sub(73))
+    assert.equal(200, (visitor:get "/atlas.sqlite"))
+  end)
+
+  it("refuses a static folder that holds the program, a storage or a secret", function()
+    local pages, link = folders.new(), folders.new() .. "/link"
+    assert(uv.fs_symlink(pages, link))
+    folders.write(pages .. "/token", gateway.SECRET)
+    for _, case in ipairs {
+      { "the program", "--static", folder }, { "the program", "--static", folder .. "/.." },
+      { "the storage", "--static", pages, "--storage", link .. "/new/data" },
+      { "the storage", "--static", link, "--storage", pages, "-n", "2" },
+      { "the secret of PHUB_GATEWAY_SECRET_FILE", "--static", link, variable = "PHUB_GATEWAY_SECRET_FILE" },
+      { "the secret of PHUB_COOKIE_FILE", "--static", pages, variable = "PHUB_COOKIE_FILE" },
+    } do
+      local env = case.variable and { [case.variable] = pages .. "/token" }
+      local process = gateway.phub({ "serve", file, "--dev", "--http", "0", table.unpack(case, 2) }, { env = env })
+      assert.same({ code = 2 }, process:wait(gateway.MS), process.errors)
+      assert.matches("%-%-static: %S+ holds " .. case[1] .. ".*folder of their own", process.errors)
+    end
+    assert.same({ "token" }, folders.names(pages))
+  end)
+
+  it("has gateway.start refuse such a folder too", function()
+    local main, data = folders.new(), folders.new()
+    folders.write(main .. "/main.lua", [[
+      local phub, folder, data = require "phub", ...
+      package.path = folder .. "/?.lua;" .. package.path
+      require "app"
+      phub.actor.start { storage = data .. "/states" }
+      for _, static in ipairs { arg[0]:match "^.*/", folder, data } do
+        print(select(2, phub.gateway.start { listen = "127.0.0.1:0", dev = true, static = static }))
+      end
+      os.exit(0)
+    ]])
+    local process = gateway.phub { "run", main .. "/main.lua", folder, data }
+    assert.same({ code = 0 }, process:wait(gateway.MS), process.errors)
+    assert.matches("the program %S+main.lua.*the program %S+app.lua.*the storage %S+states", process.out)
   end)
 
   it("judges the name of a static file in linear time", function()
@@ -306,11 +373,12 @@ describe("phub serve", function()
       app.lua.data/lock master.key id_rsa store.p12]]):gmatch "%S+" do refused[name] = "text" end
     local served = { ["public.pem"] = public, ["mode.lua.js"] = "PRIVATE KEY-----", ["a.luau"] = "a", empty = "" }
     served["public.json"], served.lock = '{"keys": [{"kty": "OKP", "x": "AA"}]}', "a"
-    assert(uv.fs_mkdir(folder .. "/app.lua.data", 448))
-    local visitor = gateway.at(gateway.serve(file, { secret = gateway.SECRET, args = { "--static", folder } }).port)
+    local pages = folders.new()
+    assert(uv.fs_mkdir(pages .. "/app.lua.data", 448))
+    local visitor = gateway.at(gateway.serve(file, { secret = gateway.SECRET, args = { "--static", pages } }).port)
     for status, files in pairs { [404] = refused, [200] = served } do
       for name, text in pairs(files) do
-        folders.write(folder .. "/" .. name, text)
+        folders.write(pages .. "/" .. name, text)
         assert.equal(status, visitor:get("/" .. name:gsub("#", "%%23")), name)
       end
     end

@@ -138,6 +138,8 @@ function settings.configure(options)
   wrong, message = schema.check(options.budgets or {}, Budgets.RULES)
   if wrong ~= nil then return core.refuse("invalid_option", "budgets", ("%s: %s"):format(wrong, message)) end
   if options.spa and not options.static then return core.refuse("invalid_option", "spa", "needs a static directory") end
+  local exposure = options.static and require "phub.gateway.http.static_folder".refusal(options.static)
+  if exposure then return core.refuse("invalid_option", "static", exposure) end
   local conflict = patterns.conflict()
   if conflict then return nil, core.error("invalid_argument", conflict) end
   local forms, err = settings.read_secret(options.secret)

@@ -35,6 +35,7 @@ function readiness.is_leaving() return leaving end
 
 ---@type table<string, string>  by the id of a hub
 local directories = {}
+readiness.directories = directories
 
 --- A hub is about to start, with this storage directory or with none.
 ---@param hub_id string

@@ -89,6 +89,7 @@ local function start_serving(given)
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
   local gateway, err = phub.gateway.start(gateway_options(given))
+  if err and err.key == "static" then return (err.message:gsub("^invalid option: static", "--static")) end
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
   require "phub.hub.readiness".end_loading()
   greet(given[1], gateway.address)
@@ -247,10 +248,20 @@ local function check_zone(given)
   if run.lacks_zone(given) and not is_database(given.storage) then return require "phub.peer.zone".MISSING end
 end
 
+-- The gateway would find these only after the program has run, and the storage has been made.
+---@param given table
+---@return string? problem
+local function check_static(given)
+  if not given.static then return end
+  local directory = not is_database(given.storage) and given.storage or nil
+  local refusal = require "phub.gateway.http.static_folder".refusal_for(given.static, given[1], directory)
+  return refusal and "--static: " .. refusal
+end
+
 ---@param given table
 ---@return integer?
 local function serve(given)
-  local problem = read_storage(given) or complete(given)
+  local problem = read_storage(given) or complete(given) or check_static(given)
   problem = problem or check_storage(given) or check_default_storage(given) or check_zone(given)
   if problem then return command.misused(problem) end
   if not given.n then -- this OS process becomes the node

@@ -1,4 +1,4 @@
--- Files that the option `static` never serves: `--static .` must not publish the program, its storage, .env, .git or keys.
+-- Files that the option `static` never serves, whenever they appear in its folder: code, storages, backups and keys.
 local core = require "phub.core"
 
 local private = {}
@@ -14,6 +14,13 @@ local function set_of(words)
 end
 
 local BACKUPS = set_of "bak backup bk old orig rej save swo swp"
+local DATA_SIGNATURES = {
+  "^phub backup\n", -- also a point of an archive
+  "^SQLite format 3\0" .. ("."):rep(52) .. "phub", -- a storage, by its application_id
+  "^\x37\x7F\x06[\x82\x83]", -- its write-ahead log
+  "^PGDMP", "^%-%-\r?\n%-%- PostgreSQL database ", -- a dump of the other storage
+}
+local SIGNATURE_BYTES = 72
 local KEYS = set_of "jks key keystore p12 p8 pem pfx ppk"
 local KEY_MARKERS = {
   "PRIVATE KEY-----", "PRIVATE KEY BLOCK-----", "PRIVATE KEY ----", "PuTTY-User-Key-File-", "AGE-SECRET-KEY-1",
@@ -35,7 +42,11 @@ function private.is_name(path)
   local extension = path:match "%.(%w+)$"
   if path:gsub("^/%.well%-known/", "/"):find "/%." or path:find "/hub%.db" then return true end
   if path:find "%.lua%.data/" or path:find "[~#]$" or BACKUPS[plain_extension(path)] then return true end
-  return not WEB_ASSETS[extension] and path:match "^.*/(.*)":find "%.luac?%f[^a-z]" ~= nil
+  local is_backup_workspace = path:find "%.partial%-%w%w%w%w%w%w/" or path:find "%.partial/point%-"
+  if is_backup_workspace then return true end
+  if WEB_ASSETS[extension] then return false end
+  local name = path:match "^.*/(.*)"
+  return (name:find "%.luac?%f[^a-z]" or name:find "%.phub%f[^a-z]") ~= nil
 end
 
 --- As `is_name`, for a path to which links have led. The files of a Kubernetes volume are links through ..data into a
@@ -65,17 +76,31 @@ local function has_private_key(head)
   return head:find('"kty"', 1, true) ~= nil and head:find '"[dk]"%s*:%s*"' ~= nil -- a JWK with a private part
 end
 
---- True for a file that contains a private key, or that is named like a key and does not show that it is public.
----@param path string  of a regular file; absolute
+---@param head string
 ---@return boolean
-function private.may_hold_key(path)
+local function is_stored_data(head)
+  for _, signature in ipairs(DATA_SIGNATURES) do
+    if head:find(signature) then return true end
+  end
+  return false
+end
+
+--- True for a backup or a storage under any name, for a file that contains a private key or a secret, and for one that is
+--- named like a key and does not show that it is public.
+---@param path string  of a regular file; absolute
+---@param secrets? string[]  of the gateway
+---@return boolean
+function private.has_private_content(path, secrets)
   local name = path:lower():match "^.*/(.*)"
   local extension = name:match "%.(%w+)$"
-  if WEB_ASSETS[extension] then return false end
   local file <close> = io.open(path, "rb")
-  if not file then return true end
+  if not file then return not WEB_ASSETS[extension] end -- an asset then gets 503, since the node may lack a descriptor
+  if WEB_ASSETS[extension] then return is_stored_data(file:read(SIGNATURE_BYTES) or "") end
   local head = file:read(HEAD_BYTES) or ""
-  if has_private_key(head) then return true end
+  if is_stored_data(head) or has_private_key(head) then return true end
+  for _, secret in ipairs(secrets or {}) do
+    if head:find(secret, 1, true) then return true end
+  end
   local has_key_extension = KEYS[extension] or KEYS[plain_extension(name)]
   if not (has_key_extension or name:find "^id_%w*sa$" or name == "id_ed25519") then return false end
   return not (head:find("PUBLIC KEY", 1, true) or head:find("BEGIN CERTIFICATE", 1, true))

@@ -34,17 +34,24 @@ local function type_of(name)
   return kind and kind:find "^text/" and kind .. "; charset=utf-8" or kind
 end
 
+---@class phub.gateway.site
+---@field root string  without links
+---@field secrets? string[]
+
 --- The real path of a public file or directory.
----@param root string  without links
+---@param site phub.gateway.site
 ---@param name string  with a leading slash
 ---@return string? path
 ---@return "file"|"directory"|nil
-local function resolve(root, name)
+local function resolve(site, name)
+  local root = site.root
   if private.is_name(name) then return nil end
   local path, kind = core.real_path(root .. name)
   if not path or path:sub(1, #root + 1) ~= root .. "/" then return nil end
   if private.is_target(root, path:sub(#root + 1)) then return nil end
-  if kind == "file" and (private.may_hold_key(path) or private.is_storage_lock(path)) then return nil end
+  if kind == "file" and (private.has_private_content(path, site.secrets) or private.is_storage_lock(path)) then
+    return nil
+  end
   return path, kind
 end
 
@@ -65,12 +72,12 @@ local function accepted_encodings(request)
 end
 
 --- A copy that is older than its original is left over from an earlier build.
----@param root string
+---@param site phub.gateway.site
 ---@param name string  of the copy
 ---@param original phub.gateway.open_file
 ---@return phub.gateway.open_file?
-local function open_copy(root, name, original)
-  local path, kind = resolve(root, name)
+local function open_copy(site, name, original)
+  local path, kind = resolve(site, name)
   local copy = path and kind == "file" and file_response.open(path)
   if not copy then return nil end
   if copy.mtime // 1 >= original.mtime // 1 then return copy end -- some compressors keep only the seconds
@@ -78,17 +85,17 @@ local function open_copy(root, name, original)
 end
 
 ---@param request phub.gateway.request
----@param root string
+---@param site phub.gateway.site
 ---@param name string
 ---@param path string  to which the name resolves
 ---@return phub.gateway.response
-local function serve_file(request, root, name, path)
+local function serve_file(request, site, name, path)
   local file = file_response.open(path)
   if not file then return response.busy(CANNOT_OPEN) end
   local content_type = type_of(name) or type_of(path) or "application/octet-stream"
   local encodings = request.headers.range and {} or accepted_encodings(request) -- a part cannot be decompressed
   for _, encoding in ipairs(encodings) do
-    local copy = open_copy(root, name .. SUFFIXES[encoding], file)
+    local copy = open_copy(site, name .. SUFFIXES[encoding], file)
     if copy then
       file.handle:close()
       return file_response.new(request, copy, content_type, encoding)
@@ -137,17 +144,18 @@ end
 function static.get(request, config, segments)
   local root = core.real_path(config.static) -- for each request, since a deploy may replace a link
   if not root then return response.not_found(NO_FILE) end
+  local site = { root = root, secrets = config.secrets }
   local last = segments[#segments]
   local wanted = "/" .. table.concat(segments, "/")
   local name = last == "" and wanted .. "index.html" or wanted
-  local path, kind = resolve(root, name)
+  local path, kind = resolve(site, name)
   if kind == "directory" and last ~= "" then return redirect_to_directory(request, last) end
   local depends_on_accept = config.spa and (kind ~= "file" or registry.get(segments[1]))
   if kind ~= "file" and config.spa and asks_for_page(request, wanted) then
     name = "/index.html"
-    path, kind = resolve(root, name)
+    path, kind = resolve(site, name)
   end
-  local reply = path and kind == "file" and serve_file(request, root, name, path) or response.not_found(NO_FILE)
+  local reply = path and kind == "file" and serve_file(request, site, name, path) or response.not_found(NO_FILE)
   return depends_on_accept and response.vary_by_accept(reply) or reply
 end
 
