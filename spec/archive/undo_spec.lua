@@ -150,7 +150,7 @@ describe("after a mistake", function()
     assert.matches("write ./at-14:04", restore.errors, 1, true)
   end)
 
-  it("a type brings back its missing actors, and overwrites none", function()
+  it("a type brings back its missing actors only with --revive, and overwrites none", function()
     create("closed", "erased", "changed", "named", "earlier", "users/closed")
     call("earlier", "close")
     take()
@@ -159,11 +159,15 @@ describe("after a mistake", function()
     call("erased", "erase")
     for _, name in ipairs { "changed", "named" } do call(name, "set", "free") end
     assert.equal("user:closed would be restored\nuser:erased would be restored\n",
-      phub("restore", archive, "--dry-run", "--only", "user"))
-    assert.matches("no such actor or type", said(1, "restore", archive, "--yes", "--only", "user", "usr"))
+      phub("restore", archive, "--dry-run", "--revive", "--only", "user"))
+    assert.matches("2 missing actors .*: user:closed user:erased\n.*%-%-revive",
+      said(1, "restore", archive, "--yes", "--replace", "--only", "user"))
+    assert.matches("1 missing actor .*: user:erased\n",
+      said(1, "restore", archive, "--yes", "--only", "user", "user:closed"))
+    assert.matches("no such actor or type", said(1, "restore", archive, "--yes", "--revive", "--only", "user", "usr"))
     assert.equal("no_actor", call("closed", "get"))
     assert.matches("erased on purpose",
-      said(0, "restore", archive, "--yes", "--replace", "--only", "user", "user:named"))
+      said(0, "restore", archive, "--yes", "--replace", "--revive", "--only", "user", "user:named"))
     for name, plan in pairs { closed = "paid", erased = "paid", named = "paid", changed = "free", earlier = "no_actor",
       ["users/closed"] = "no_actor" } do
       assert.equal(plan, call(name, "get"), name)

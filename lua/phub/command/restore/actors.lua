@@ -31,12 +31,15 @@ local stuck = require "phub.inspect.stuck"
 local CONCURRENCY, ANSWER_MS = 4, 5000
 local PIECE_BYTES, LEAST_PIECE_BYTES = 256 << 10, 512
 local GROUP_BYTES = 1 << 20
+local MAX_EXAMPLES = 5
 local RESTORED = { { "rows", "row" }, { "history", "history record" }, { "timers", "timer" },
   { "schedules", "schedule" } }
 local LEFT_OUT = { { "journal", "unfinished method" }, { "casts", "unsent cast" }, { "tasks", "task" } }
 local IS_SENT = { rows = true, summary = true, history = true, users = true }
 local EXISTS = "it exists: add --replace to overwrite it"
 local HAS_JOURNAL = "it has an open journal: wait for its method, or discard a suspended one with phub abandon"
+local WOULD_REVIVE = "%s of the backup may have been deleted or erased on purpose: %s\n" ..
+  "give the ids of those that should return, or add --revive for all. --revive --dry-run lists them"
 
 -- ---- Reading the backup
 
@@ -130,12 +133,18 @@ local function compare_timers(given, actor, ms)
   return objections[1] and table.concat(objections, "\n")
 end
 
+--- The missing actors that only their type has selected. Nothing shows which of them were deleted on purpose.
+---@class phub.restore.unconfirmed
+---@field count integer
+---@field examples string[]
+
 ---@class phub.restore.plan
 ---@field wanted phub.restore.wanted
 ---@field actors phub.restore.actor[]  only these stay in memory
 ---@field is_found table<string, true>  the wanted ids and types that the backup has
 ---@field is_declared table<string, true>  types
 ---@field kept table<string, integer>  by type, the actors that exist and are not named by their ids
+---@field unconfirmed table<string, phub.restore.unconfirmed>  by type
 ---@field has_obstacle? boolean
 
 ---@param plan phub.restore.plan
@@ -144,6 +153,27 @@ end
 local function object(plan, subject, lines)
   for line in lines:gmatch "[^\n]+" do out.complain(("%s: %s"):format(subject, line)) end
   plan.has_obstacle = true
+end
+
+---@param plan phub.restore.plan
+---@param type_name string
+---@param id string
+local function note_unconfirmed(plan, type_name, id)
+  local unconfirmed = plan.unconfirmed[type_name] or { count = 0, examples = {} }
+  plan.unconfirmed[type_name] = unconfirmed
+  unconfirmed.count = unconfirmed.count + 1
+  if unconfirmed.count <= MAX_EXAMPLES then table.insert(unconfirmed.examples, id) end
+end
+
+---@param plan phub.restore.plan
+local function object_to_unconfirmed(plan)
+  for _, type_name in ipairs(sorted_keys(plan.unconfirmed)) do
+    local unconfirmed = plan.unconfirmed[type_name]
+    table.sort(unconfirmed.examples)
+    if unconfirmed.count > MAX_EXAMPLES then table.insert(unconfirmed.examples, "...") end
+    local examples = out.plain(table.concat(unconfirmed.examples, " "))
+    object(plan, type_name, WOULD_REVIVE:format(bulk.counted(unconfirmed.count, "missing actor"), examples))
+  end
 end
 
 ---@param given table
@@ -169,6 +199,7 @@ local function consider(given, plan, child, ms)
     plan.kept[type_name] = (plan.kept[type_name] or 0) + 1
     return nil
   end
+  if not (is_named or given.revive) then return note_unconfirmed(plan, type_name, child.id) end
   if facts.exists and not given.replace then return EXISTS end
   if facts.has_journal then return HAS_JOURNAL end
   local actor = new_actor(given, child)
@@ -206,7 +237,7 @@ end
 ---@param ms number
 ---@return phub.restore.plan
 local function make_plan(given, wanted, source, ms)
-  local plan = { wanted = wanted, actors = {}, is_found = {}, is_declared = {}, kept = {} }
+  local plan = { wanted = wanted, actors = {}, is_found = {}, is_declared = {}, kept = {}, unconfirmed = {} }
   local next_actor, report = stored_actors.each(source), bulk.progress()
   local checked, is_stopped = 0, false
   repeat
@@ -229,6 +260,7 @@ local function make_plan(given, wanted, source, ms)
       object(plan, type_name, "the backup has no such actor or type" .. hint_for(type_name))
     end
   end
+  object_to_unconfirmed(plan)
   table.sort(plan.actors, function(a, b) return a.id < b.id end)
   return plan
 end
@@ -280,7 +312,7 @@ local function describe_plan(given, plan)
       bulk.counted(plan.kept[type_name], "existing actor")))
   end
   if not plan.actors[1] then return bulk.note "No actor of the backup is missing, so nothing was changed." end
-  if next(plan.wanted.types) then
+  if given.revive and next(plan.wanted.types) then
     bulk.note "The missing actors of a type include those that were deleted or erased on purpose."
   end
   bulk.note "Journals, unsent casts and tasks are never restored, because they may have had their effects since."

@@ -269,7 +269,7 @@ end
 
 local function check(given)
   if given.only and given.storage then return "--only needs a running cluster, and does not go with --storage" end
-  for _, name in ipairs { "replace", "overdue", "timers", "timeout" } do
+  for _, name in ipairs { "replace", "revive", "overdue", "timers", "timeout" } do
     if given[name] and not given.only then return ("--%s needs --only"):format(name) end
   end
   local is_choice = given.timers == "restore" or given.timers == "skip"
@@ -285,7 +285,7 @@ children by itself, use --storage before the nodes start: once for a database, o
 Never run the restored cluster beside the original: both would run the same steps and timers.
 --only restores actors into a cluster in use, without their journals, unsent casts and tasks:
   phub restore monday.phub --only customer:ann customer:bob
-It also takes a type, for its actors that are missing now, and a list of `phub archive changes`, or - for a pipe.
+It also takes a list of `phub archive changes`, or - for a pipe, and with --revive a type, for its missing actors.
 Of an archive, the command takes the newest point, or the last one that is not after --time:
   phub restore /backup/shop --time 14:04 --replace --only customer:ann]],
   arguments = "FILE|DIR",
@@ -299,6 +299,7 @@ Of an archive, the command takes the newest point, or the last one that is not a
       help = "restore only these actors, and those that follow" },
     ["dry-run"] = { help = "show the point and what would run again, and change nothing" },
     replace = { help = "with --only: overwrite the named or listed actors that exist, and cancel their tasks" },
+    revive = { help = "with --only TYPE: restore all its missing actors, also the deleted and erased ones" },
     overdue = { help = "with --only: restore overdue timers too, which fire at once" },
     timers = { value = "CHOICE", help = "with --only: restore or skip the timers that have ended or changed since" },
     time = points.TIME,
