@@ -2,6 +2,8 @@
 --
 -- PHUB_SPEC_SEEDS=n: the number of runs with faults for each storage, from PHUB_SPEC_SEED on.
 local actor = require "phub.actor"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
 local phub = require "phub"
 local size = require "spec.support.size"
 local testing = require "phub.testing"
@@ -166,12 +168,71 @@ describe("the history of an actor", function()
     assert.same({ size = { old = 100, new = 0 } }, cluster:history "map:m"[3].changes)
   end)
 
+  describe("whose type has lost the option", function()
+    after_each(gateway.finish)
+
+    local function program(option)
+      local path = folders.new() .. "/app.lua"
+      folders.write(path, ([[
+        local actor = require "phub.actor"
+        local User = actor("user", { rows = { notes = {} }, %s })
+        function User:set(address)
+          self.address = address
+          actor.rows "notes":append(address)
+        end
+        function User:get() return self.address .. " " .. actor.rows "notes":count() end
+      ]]):format(option))
+      return path
+    end
+
+    it("is hidden, survives a rollback, and is deleted by history = 0", function()
+      local kept = program "history = 10"
+      local cluster <close> = testing.cluster { nodes = 1, actors = kept, rehearse = true }
+      for i = 1, 3 do call(cluster[1], "user:ann", "set", i) end
+      for _, case in ipairs { { "", { 1, 2, 3 } }, { "history = 0", {} } } do
+        cluster:deploy(program(case[1]))
+        call(cluster[1], "user:ann", "set", "new")
+        assert.error_matches(function() cluster:history "user:ann" end, "keeps no history")
+        cluster:deploy(kept)
+        assert.same(case[2], column(cluster:history "user:ann", "number"))
+      end
+      assert.equal("new 5", call(cluster[1], "user:ann", "get"))
+    end)
+
+    it("is deleted by phub state migrate", function()
+      local storage, node = folders.new() .. "/data", nil
+      local function run(...)
+        local process = gateway.phub({ ... }, { env = { PHUB_NODE = node.name } })
+        assert.same({ code = 0 }, process:wait(gateway.MS), process.errors)
+        return process.out
+      end
+      local function deploy(option)
+        if node then
+          node.process:signal "term"
+          node.process:wait(gateway.MS)
+        end
+        node = gateway.serve(program(option), { args = { "--storage", storage } })
+        run("ready", "--wait", "60")
+      end
+      deploy "history = 10"
+      for _, address in ipairs { "Old Street", "New Street" } do run("call", "user:ann", "set", address) end
+      assert.not_matches("cleared", run("state", "migrate", "user"))
+      assert.matches("Old Street", run("history", "user:ann"))
+      deploy ""
+      run("call", "user:bob", "set", "Side Street")
+      assert.matches("cleared 1;", run("state", "migrate", "user"))
+      deploy "history = 10"
+      assert.not_matches("Street", run("history", "user:ann"))
+      assert.equal("New Street 2\n", run("call", "user:ann", "get"))
+    end)
+  end)
+
   it("explains mistakes", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     assert.error_matches(function() cluster:history "shop:s" end, "actor type shop keeps no history")
     assert.error_matches(function() cluster:history "acount:a" end, "acount:a is not TYPE:NAME")
     assert.error_matches(function() cluster:history() end, "string expected")
-    assert.error_matches(function() cluster[1]:run(function() actor("x", { history = 0 }) end) end, "history.*10000")
+    assert.error_matches(function() cluster[1]:run(function() actor("x", { history = -1 }) end) end, "history.*10000")
   end)
 end)
 

@@ -24,7 +24,8 @@ local types = require "phub.actor.types"
 local unserved = require "phub.actor.base.unserved"
 require "phub.actor.hidden.erasures"
 require "phub.actor.hidden.lease" -- any node may have to run these hidden types
-require "phub.actor.state.backfill" -- answers phub state migrate
+require "phub.actor.observe.old_history" -- answers phub state migrate
+require "phub.actor.state.backfill" -- likewise
 
 local declare = {}
 
@@ -42,7 +43,7 @@ local declare = {}
 ---@field created_by? string[]  the only methods that create an actor
 ---@field rows? table<string, { keep?: integer }>  the actor's collections
 ---@field migrate_row? fun(collection: string, value: any, from_version: integer): any
----@field history? integer  how many of its last changes an actor keeps
+---@field history? integer  how many of its last changes an actor keeps. 0 deletes those that it has kept
 ---@field presence? { grace?: number }  calls the methods joined(user) and left(user); grace in ms, default 5000
 ---@field index? string[][]
 ---@field lists? table<string, phub.find.list>
@@ -82,7 +83,7 @@ local RULES = {
   created_by = is_names,
   rows = schema.table,
   migrate_row = schema.callable,
-  history = schema.integer(1, history.MAX_ENTRIES),
+  history = schema.integer(0, history.MAX_ENTRIES),
   presence = schema.table,
   index = schema.table,
   lists = schema.table,
@@ -283,6 +284,10 @@ function declare.new(name, options)
   local def = mention(name)
   for option, value in next, options do def[option] = callable.to_function(value) end
   if def.migrate_row and not def.migrate_state then def.migrate_state = function(saved) return saved end end
+  if def.history == 0 then
+    def.history = nil
+    def.drops_history = true
+  end
   def.state, def.place = state, mistakes.place()
   def.declarer = program.caller()
   unserved.note(def.declarer)

@@ -67,6 +67,10 @@ end
 local function intercept(instance, message)
   local def = instance.def
   if message == messages.PING then return {} end
+  if message == messages.DROP_HISTORY then
+    if instance.data and not def.history then history.drop(instance) end
+    return {}
+  end
   if not messages.is_valid(message) then
     error(('this child is an actor: call it as actor("%s")(name):method(...)'):format(def.name), 0)
   end
@@ -103,6 +107,7 @@ local function call_method(instance, plan, message)
     if def.presence then records.incarnation(instance) end
     instance.data = data
   end
+  if def.drops_history then history.drop(instance) end
   if instance.task_changes then owner.finish(instance) end
   return reply
 end

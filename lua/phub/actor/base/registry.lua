@@ -21,6 +21,7 @@ local registry = { HUB = catalog.HUB, MAX_NAME = actor_names.MAX_BYTES }
 ---@field allow_takes_state? boolean  it has a fourth parameter
 ---@field readers? table<string, true>  the option `reads`
 ---@field creators? table<string, true>  the option `created_by`
+---@field drops_history? true  the option `history` is 0
 ---@field counters? table<string, phub.inspect.method>  of the methods that have run here; of a runner, its tasks
 ---@field is_hidden? true  see phub.actor.hidden
 ---@field state table

@@ -1,6 +1,7 @@
 -- The option `history`: each method that changes a field or a row adds an entry, in the same commit.
 --
 -- The entries are a group of phub.actor.state.records, whose keys from 1 on are the slots of a ring. So an entry costs one record.
+-- A type without the option hides its old entries but keeps them, because its code may be that of a rollback.
 local core = require "phub.core"
 local excerpts = require "phub.inspect.excerpts"
 local hub_states = require "phub.hub.states"
@@ -165,6 +166,16 @@ function history.record(instance, transaction)
   append(instance, last, record)
 end
 
+--- Deletes all entries with the commit of the running message.
+---@param instance phub.actor.instance
+function history.drop(instance)
+  local slot = 1
+  while records.get(instance, GROUP, slot) do
+    records.put(instance, GROUP, slot, nil)
+    slot = slot + 1
+  end
+end
+
 -- ---- Reading
 
 ---@param record phub.actor.history_record
@@ -189,6 +200,17 @@ local function read_saved(id, timeout)
   return nil, err
 end
 
+--- True if the actor stores entries, even hidden ones. Wakes nobody.
+---@param id string
+---@param timeout number
+---@return boolean?
+---@return phub.error?
+function history.is_stored(id, timeout)
+  local saved, err = read_saved(id, timeout)
+  if not saved then return nil, err end
+  return saved.state ~= nil and records.find(saved, GROUP, 1) ~= nil
+end
+
 --- The committed entries of an actor on any node, the oldest first. Does not wait for a method.
 ---@param id string
 ---@param timeout number
@@ -199,14 +221,14 @@ function history.read(id, timeout)
   if not def then
     return nil, core.error("invalid_argument", id .. " is not TYPE:NAME for an actor type of this node")
   end
-  local saved, err = read_saved(id, timeout)
-  if not saved then return nil, err end
-  local ring = read_ring(function(slot) return records.find(saved, GROUP, slot) end)
-  if not ring[1] and not def.history then
+  if not def.history then
     return nil, core.error("invalid_argument",
       ("actor type %s keeps no history: declare it with an option such as history = 100"):format(def.name))
   end
+  local saved, err = read_saved(id, timeout)
+  if not saved then return nil, err end
   if saved.state == nil then return nil, core.error("no_child", "there is no actor " .. id) end
+  local ring = read_ring(function(slot) return records.find(saved, GROUP, slot) end)
   local entries = {}
   for i, record in ipairs(ring) do entries[i] = entry_of(record) end
   return entries

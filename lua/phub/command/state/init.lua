@@ -222,7 +222,7 @@ from standard input, and restarts the child. It keeps the timers, and the rows u
   phub state set ann '{"state": {"balance": 10}}'
   phub state export --hub bank > bank.jsonl
 migrate restarts each actor of a type whose state is older than the type's state_version, so that it is converted.
-It also stores the type's defaults in each actor that lacks one.]],
+It also stores the type's defaults in each actor that lacks one, and deletes a history that the type no longer keeps.]],
   arguments = ARGUMENTS,
   least = 1,
   most = 3,

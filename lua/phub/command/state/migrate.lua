@@ -1,5 +1,6 @@
 -- `phub state migrate TYPE`: restarts each actor with an older state, which then migrates that state and saves it.
--- Afterwards each actor that lacks one of the type's defaults stores it.
+-- Afterwards each actor that lacks one of the type's defaults stores it, and each deletes a history that the type no
+-- longer keeps.
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.base.print"
@@ -83,17 +84,35 @@ local function store_defaults(session, type_name)
 end
 
 ---@param session phub.command.state.session
+---@param type_name string
+---@return integer? count  nil if no actor had such a history
+---@return phub.error?
+local function drop_histories(session, type_name)
+  local lacks_history, err = session.node:ask { "lacks_history", type_name }
+  if err and err.code == "not_supported" then return nil end -- a node of 0.9.0, which still shows the entries
+  if not lacks_history then return nil, err end
+  local counts, problem = change_each(session, plan_of(type_name), function(name)
+    return { "drop_history", type_name .. ":" .. name, session.ms }
+  end)
+  if problem or counts.failed == 0 then return counts.changed > 0 and counts.changed or nil, problem end
+  return nil, core.error("not_migrated", ("%d of the actors may still have a history: see phub why, and " ..
+    "check that all nodes run the new code"):format(counts.failed))
+end
+
+---@param session phub.command.state.session
 ---@return integer?
 return function(session)
   local type_name = session.given[2]
-  local migrated, filled
+  local migrated, filled, cleared
   local version, err = session.node:ask { "actor_version", type_name }
   if not err then migrated, err = migrate_older(session, type_name, version) end
   if not err then filled, err = store_defaults(session, type_name) end
+  if not err then cleared, err = drop_histories(session, type_name) end
   if err then return command.failed(err) end
   if session.given.json then
-    return out.json { type = type_name, version = version, migrated = migrated, filled = filled }
+    return out.json { type = type_name, version = version, migrated = migrated, filled = filled, cleared = cleared }
   end
   out.line(("migrated %d; no state of %s is older than version %d"):format(migrated, type_name, version))
   if filled then out.line(("filled %d; no state of %s lacks a default"):format(filled, type_name)) end
+  if cleared then out.line(("cleared %d; no actor of %s has a history"):format(cleared, type_name)) end
 end
