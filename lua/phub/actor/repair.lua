@@ -152,7 +152,8 @@ function requests.delete(id, life, ms)
   return send(id, { op = "delete", life = life }, ms)
 end
 
---- Orders the search for tasks that a deleted actor has left. It spares those of a new actor with that id.
+--- Orders the search for tasks and SQL outcomes that a deleted actor has left.
+--- It spares those of a new actor with that id.
 ---@param id string
 ---@param ms number
 ---@return "done"?, phub.error?

@@ -38,4 +38,10 @@ claims.ADVANCE = [[update phub_sql.horizon set prunable = began, moved_at = now(
 claims.PRUNE = [[delete from phub_sql.once where ctid = any(array(select ctid from phub_sql.once
   where began < (select max(prunable) from phub_sql.horizon) order by began limit 1000 for update skip locked))]]
 
+--- A page of one owner's ids, after $2. A space follows the digest $1 in each, and "!" is the next character.
+claims.OF_OWNER = [[select id from phub_sql.once where id > $2 and id < $1 || '!' and outcome <> $3
+  order by id limit 1000]]
+
+claims.REPLACE = "update phub_sql.once set outcome = $2 where id = any($1::text[])"
+
 return claims

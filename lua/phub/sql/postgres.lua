@@ -2,6 +2,7 @@
 local background = require "phub.internal.background"
 local claims = require "phub.sql.claims"
 local core = require "phub.core"
+local erasure = require "phub.sql.erasure"
 local pools = require "phub.sql.pool"
 local secrets = require "phub.internal.secrets"
 local sessions = require "phub.sql.session"
@@ -27,8 +28,10 @@ function postgres.new(url, settings)
   if type(url) ~= "string" then statements.raise("sql.pool takes the URL of a database, got %s", type(url)) end
   if url == "" or url:find("\0", 1, true) then statements.raise "sql.pool: the URL is empty, or has a NUL byte" end
   secrets.remember_database(url)
-  return setmetatable({ pool = pools.new(url, settings.size), settings = settings, prunes_at = 0,
+  local driver = setmetatable({ pool = pools.new(url, settings.size), settings = settings, prunes_at = 0,
     configure = sessions.configuration(settings.timeout), custom_settings = {} }, Driver)
+  erasure.add(driver)
+  return driver
 end
 
 Driver.session = sessions.new

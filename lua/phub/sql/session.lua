@@ -142,7 +142,7 @@ end
 
 -- ---- Reads
 
-local function read(self, statement)
+local function read(self, statement, max_size)
   local connection, err = self.lease.connection, identify(self)
   if err then return nil, err end
   taint_if_opaque(self, statement)
@@ -153,16 +153,17 @@ local function read(self, statement)
     opening = NONE
   end
   local reset = resets.after_rollback(connection.is_shared)
-  local results, problem = finish(self, join(opening, { statement, ROLLBACK }), reset, self.driver.settings.max_size)
+  local results, problem = finish(self, join(opening, { statement, ROLLBACK }), reset, max_size)
   return results and results[#opening + 1], problem
 end
 
 --- A whole transaction that only reads.
 ---@param statement phub.sql.statement
+---@param max_size? integer  instead of the pool's
 ---@return phub.sql.row[]?
 ---@return any count_or_error
-function Session:read(statement)
-  local result, err = read(self, statement)
+function Session:read(statement, max_size)
+  local result, err = read(self, statement, max_size or self.driver.settings.max_size)
   if result then return rows.decode(self.lease.connection, result) end
   self:roll_back()
   return nil, err

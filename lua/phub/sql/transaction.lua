@@ -75,6 +75,12 @@ local function failed(err)
   return (returned(table.pack(nil, err), true))
 end
 
+--- What an erasure stores instead of an outcome.
+---@return string
+function transactions.erased_outcome()
+  return (assert(failed(core.error("not_found", "the outcome of this transaction was erased with its actor"))))
+end
+
 -- ---- Attempts
 
 -- Returns the outcome to commit, or an error. Returns neither if the function itself has failed.

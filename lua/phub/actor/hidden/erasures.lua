@@ -1,4 +1,5 @@
--- Brings an erasure to the tasks that their owner no longer lists, after a plain delete or a loss.
+-- Brings an erasure to the tasks that their owner no longer lists, after a plain delete or a loss, and to the outcomes
+-- of phub.sql.
 --
 -- The announcement of an erasure misses a task that is moving. So a hidden actor for each type keeps the ids of the
 -- erased owners, until it has examined every task of that type. One search serves all erasures since the last one.
@@ -94,6 +95,17 @@ local function search(type_name, owners)
   return false
 end
 
+---@param type_name string
+---@param owners table<string, true>
+---@return boolean  true if nothing is left
+local function erase(type_name, owners)
+  local def, sql_erasure = registry.get(type_name), owner.sql_erasure()
+  local is_only_for_sql = sql_erasure and def and not owner.has_tasks(def)
+  local has_reached_tasks = is_only_for_sql or search(type_name, owners)
+  local has_cleared_outcomes = not sql_erasure or sql_erasure.clear(HUB, owners)
+  return has_reached_tasks and has_cleared_outcomes
+end
+
 ---@class phub.actor.erasures  the state
 ---@field count? integer  of the owners
 local Erasures = {}
@@ -112,7 +124,7 @@ function Erasures:search(type_name, pause)
   local instance, owners = context.expect "delete", {}
   local rest = math.max(self.count - MAX_OWNERS, 0)
   for number = rest + 1, self.count do owners[records.get(instance, OWNERS, number)] = true end
-  if gen_server.step("search", function() return search(type_name, owners) end) then self.count = rest end
+  if gen_server.step("search", function() return erase(type_name, owners) end) then self.count = rest end
   if self.count == 0 then
     instance.is_deleted = true
     return

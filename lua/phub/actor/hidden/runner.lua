@@ -47,8 +47,14 @@ function Runner:start(job, inherited)
   hidden.after(0, "run", title(job))
 end
 
+-- An erasure spares the SQL outcomes of a task that still runs.
+local function repeat_erasure(job)
+  hidden_specs.cast(hidden_specs.new(owner.ERASURES, job.type), "add", job.type, jobs.owner_id(job))
+end
+
 -- A task's last message follows its casts in their queue.
 local function finish(job, outcome)
+  if once.is_owner_erased() and owner.sql_erasure() then repeat_erasure(job) end
   if job.map then
     hidden_specs.cast(job.map, "finish", job.index, outcome)
   else

@@ -146,14 +146,24 @@ function owner.child_ids(def)
   return ids
 end
 
---- The cast by which an erasure reaches the tasks that the actor does not list.
+---@param def phub.actor.definition
+---@return boolean
+function owner.has_tasks(def) return (def.members.tasks or core.unordered_next(def.tasks)) ~= nil end
+
+--- phub.sql.erasure, if this node has a pool.
+---@return table?
+function owner.sql_erasure()
+  local erasure = package.loaded["phub.sql.erasure"]
+  return erasure and erasure.has_pools() and erasure or nil
+end
+
+--- The cast by which an erasure reaches the tasks that the actor does not list, and the outcomes of its transactions.
 ---@param def phub.actor.definition
 ---@param id string
 ---@return phub.hub_child_spec?
 ---@return phub.actor.message?
 function owner.erasure_notice(def, id)
-  local has_tasks = not def.is_hidden and (def.members.tasks or core.unordered_next(def.tasks))
-  if not has_tasks then return nil, nil end
+  if def.is_hidden or not (owner.has_tasks(def) or owner.sql_erasure()) then return nil, nil end
   return hidden_specs.new(owner.ERASURES, def.name), messages.new("add", def.name, id)
 end
 

@@ -118,6 +118,10 @@ end
 
 -- ---- The target
 
+--- True in a task that knows that its owner is erased.
+---@return boolean
+function cancels.is_owner_erased() return core.once_instance(core.self()).is_cancelled == ERASED end
+
 --- True for a suspended callback that nobody needs any more, and that can be discarded without a loss or is erased.
 ---@param self phub.once.instance
 ---@return boolean

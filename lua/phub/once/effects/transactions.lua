@@ -10,6 +10,7 @@ local divergence = require "phub.once.replay.divergence"
 local journal = require "phub.once.replay.journal"
 local program = require "phub.internal.program"
 local rehearsal = require "phub.once.replay.rehearsal"
+local transaction_ids = require "phub.once.effects.transaction_ids"
 local values = require "phub.once.base.values"
 
 local transactions = {}
@@ -97,8 +98,9 @@ end
 ---@param settle fun(step: phub.once.transaction): phub.once.outcome  raises if the outcome is unknown
 ---@return any ...
 function transactions.make(name, fn, settle)
-  local new = { kind = "step", id = values.new_id(), name = "sql.once", sql = "transaction", began = core.wall() }
   local self = core.once_instance(core.self())
+  local id = transaction_ids.new(self)
+  local new = { kind = "step", id = id, name = "sql.once", sql = "transaction", began = core.wall() }
   local run = self.run
   if name then
     new.name = "sql.once " .. name

@@ -100,6 +100,15 @@ local function note_beginning(run)
   run.message.notes = notes
 end
 
+--- The wall time that the head of the run's journal has, or will have, as its beginning. It is the same in each replay.
+---@param run phub.once.run
+---@return integer?  nil under the rules before version 4
+function journal.beginning(run)
+  if run.version ~= 4 then return nil end
+  note_beginning(run)
+  return run.message.notes[0]
+end
+
 --- Creates the journal of a run, unless it has one.
 ---@param self phub.once.instance
 ---@param run phub.once.run
