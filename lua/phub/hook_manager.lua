@@ -63,7 +63,7 @@ function hook_manager.dispatch_hooks(hub, hooks)
   for i = 1, n do
     local entry = hooks[i]
     if type(entry) ~= "table" or type(entry[1]) ~= "string" then
-      return core.refuse("invalid_option", ("[%d]"):format(i), "{ key, data } expected, got " .. schema.show(entry))
+      return core.refuse("invalid_option", ("[%d]"):format(i), "{ key, data } expected, got " .. schema.describe(entry))
     end
   end
   for _, entry in ipairs(hooks) do

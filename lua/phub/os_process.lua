@@ -79,7 +79,7 @@ local function check(options)
   for key, value in next, options do
     local rule = RULES[key]
     if not rule then return wrong(type(key) == "string" and key or type(key), "unknown option") end
-    if not rule[1](value) then return wrong(key, ("%s expected, got %s"):format(rule[2], schema.show(value))) end
+    if not rule[1](value) then return wrong(key, ("%s expected, got %s"):format(rule[2], schema.describe(value))) end
     own[key] = value
   end
   for _, key in ipairs { "id", "cmd" } do

@@ -71,7 +71,7 @@ describe("a method", function()
     end)
     assert.same({ "exit", true }, { err.code, err.rolled_back })
     assert.is_nil(act(function(self) return self:get().at end))
-  end, 'puppet:p has failed in act("script")')
+  end, 'puppet:p has failed in act(a string)')
 
   on_node("deletes its actor, but sends its casts and keeps its key", function()
     Puppet "p":note()
@@ -181,7 +181,7 @@ describe("a refusal", function()
     end)
     sleep(1000)
     assert.same({ 99, 1 }, { Wallet "ann":get(), #Puppet "p":get().log })
-  end, "wallet:ann has refused charge(500): no_funds")
+  end, "wallet:ann has refused charge(a number): no_funds")
 end)
 
 describe("a timer", function()
@@ -325,7 +325,7 @@ describe("a mistake", function()
       ["call methods on an actor"] = function() return Wallet.balance end,
       ["call actor.start first"] = function() Wallet "ann":deposit(1) end,
       ["or an integer, got nil"] = function() Wallet(nil) end,
-      ["or an integer, got 1.5"] = function() Wallet(1.5) end,
+      ["or an integer, got a fraction"] = function() Wallet(1.5) end,
       ["did you mean timeout?"] = function() Wallet("ann", { timout = 1 }) end,
       ["a cast cannot have a key"] = function() Wallet("ann", { cast = true, key = "k" }) end,
       ['write actor("wallet") to refer'] = function() actor("wallet", {}) end,

@@ -171,7 +171,7 @@ describe("rows", function()
     local mistakes = {
       ["has no collection \"mesages\""] = function() actor.rows "mesages" end,
       ["call get with a colon"] = function() actor.rows "map".get(1) end,
-      ["a key is an integer or a string of up to 255 bytes, got 1.5"] = function() actor.rows "map":get(1.5) end,
+      ["a key is an integer or a string of up to 255 bytes, got a fraction"] = function() actor.rows "map":get(1.5) end,
       ["got one of 256 bytes"] = function() actor.rows "map":put(("x"):rep(256), 1) end,
       ["its keys must be integers"] = function() actor.rows "log":put("a", 1) end,
       ["append: a value expected"] = function() actor.rows "log":append() end,

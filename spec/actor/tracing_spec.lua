@@ -222,12 +222,12 @@ describe("a trace", function()
 
   it("keeps a request's text as text, and its names out of the spans' names", function()
     local scene <close> = start(1)
-    scene.cluster[1]:request { method = "BREW", path = "/pot", headers = { ["User-Agent"] = 'a"\\\1\255é' } }
+    scene.cluster[1]:request { method = 'BREW"\\\1\255é', path = "/pot", headers = { ["User-Agent"] = "kettle" } }
     scene.cluster[1]:request { path = "/order/" .. ("x"):rep(2000), backend = true }
     scene.cluster[1]:request { path = "/stock/1/peek", backend = true }
     scene.cluster:sleep(1000)
     local attributes = scene:span "HTTP".attributes
-    assert.same({ "_OTHER", "BREW", 'a"\\\1\u{FFFD}é' }, { attributes["http.request.method"],
+    assert.same({ "_OTHER", 'BREW"\\\1\u{FFFD}é' }, { attributes["http.request.method"],
       attributes["http.request.method_original"], attributes["user_agent.original"] })
     assert.equal(1024, #scene:span "GET /order/{name}".attributes["url.path"])
     assert.equal(scene:span "GET /stock/{name}/peek".spanId, scene:span "stock.peek".parentSpanId)

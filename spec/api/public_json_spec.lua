@@ -1,9 +1,7 @@
 -- phub.json, compared with another implementation.
 local core = require "phub.core"
-local crypto = require "phub.crypto"
 local dkjson = require "dkjson"
 local folders = require "spec.support.folders"
-local json_texts = require "spec.support.json_texts"
 local os_process = require "spec.support.os_process"
 local seed_random = require "spec.support.seed_random"
 local json = require "phub".json
@@ -49,9 +47,13 @@ describe("phub.json", function()
   end)
 
   -- Journals compare the texts. spec/upgrade/json_texts.lua shows where they differ.
-  it("writes the texts and errors of 0.7.0 for generated values", function()
-    assert.equal("377e38b6e20c8d16278b18f1b9d0c87d80c5de7ae51c83dd2b4bfae161ada115",
-      crypto.hex(crypto.digest("sha256", table.concat(json_texts(1, 3000), "\n"))))
+  it("writes the texts and errors of 0.7.0 for generated values, if errors may show keys", function()
+    local p = os_process.lua [[
+      local crypto = require "phub.crypto"
+      require "phub.core".show_values()
+      print(crypto.hex(crypto.digest("sha256", table.concat(require "spec.support.json_texts"(1, 3000), "\n"))))]]
+    assert.equal(0, p:wait(60000).code, p.errors)
+    assert.equal("377e38b6e20c8d16278b18f1b9d0c87d80c5de7ae51c83dd2b4bfae161ada115\n", p.out)
   end)
 
   it("sorts names, and keeps integers and floats apart", function()
@@ -133,7 +135,7 @@ describe("phub.json", function()
 
   it("says where a value is that JSON cannot hold", function()
     assert.equal("not_serialisable: value.a[2]: a number that is not finite", problem(json.encode { a = { 1, 0 / 0 } }))
-    assert.matches('value%["a b"%]: a string that is not UTF%-8', problem(json.encode { ["a b"] = "\xff" }))
+    assert.matches('value%[%.%.%.%]: a string that is not UTF%-8', problem(json.encode { ["a b"] = "\xff" }))
     assert.matches("key that is not UTF%-8", problem(json.encode { ["\xff"] = 1 }))
     assert.matches("NUL", problem(json.encode { ["\0"] = 1 }))
     assert.matches("neither a string nor an integer", problem(json.encode { [true] = 1 }))
@@ -168,7 +170,7 @@ describe("phub.json", function()
     assert.matches("null is allowed only", problem(json.decode("[null]", { null = false })))
     for text, path in pairs {
       ['{"a":[{"b":[1,null]}]}'] = "a[0].b[1]", ['{"a b":[null]}'] = "[...][0]", ["[[],[null]]"] = "[1][0]",
-      [('{"%s":'):format(("x"):rep(60)):rep(9) .. "[null]" .. ("}"):rep(9)] = "xxx",
+      [('{"%s":'):format(("x"):rep(30)):rep(9) .. "[null]" .. ("}"):rep(9)] = "xxx",
     } do
       assert.matches(path .. ": null is allowed only", problem(json.decode(text, { null = false })), 1, true)
     end

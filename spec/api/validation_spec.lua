@@ -87,7 +87,7 @@ local wrong_start_options = {
   { "a negative timeout", { timeout = -1 }, "invalid_option", key = "timeout" },
   { "a timeout that is no number", { timeout = 0 / 0 }, "invalid_option", key = "timeout" },
   { "a text as await_timeout", { await_timeout = "1" }, "invalid_option", key = "await_timeout",
-    message = 'expected, got "1"' },
+    message = 'expected, got a string' },
   { "a number as check_existing", { check_existing = 1 }, "invalid_option", key = "check_existing" },
   { "a wrong on_failure", { on_failure = "ignore" }, "invalid_option", key = "on_failure" },
   { "metadata that is no table", { metadata = "m" }, "invalid_option", key = "metadata" },

@@ -58,9 +58,10 @@ describe("static children on one node", function()
       assert.same({ nil, "invalid_option", "child_metadata" }, { got, err.code, err.key })
     end
     for text, wrong in pairs {
-      ['invalid option of start_children: child_metadata: a table { [child id] = metadata } expected, got 7'] = 7,
-      ['invalid option: child_metadata: child d5: a table expected, got 7'] = { d5 = 7 },
-      ['invalid option: child_metadata: child d5: tag: a string expected, got 7'] = { d5 = { tag = 7 } },
+      ['invalid option of start_children: child_metadata: a table { [child id] = metadata } expected, got a number']
+        = 7,
+      ['invalid option: child_metadata: child d5: a table expected, got a number'] = { d5 = 7 },
+      ['invalid option: child_metadata: child d5: tag: a string expected, got a number'] = { d5 = { tag = 7 } },
       ['invalid option: child_metadata: child e5: there is no such child in the list'] = { d5 = {}, e5 = {} },
     } do
       local _, err = hub:start_children({ children.spec "d5" }, { child_metadata = wrong })

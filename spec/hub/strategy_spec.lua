@@ -583,7 +583,7 @@ describe("phub.strategy", function()
     assert.equal("missing_child_mapping", select(2, guided:children_init(printers, specs, {})).code)
     assert.equal("invalid_child_mapping",
       select(2, guided:children_init(printers, specs, { child_mapping = { a = { "elsewhere" } } })).code)
-    for shown, mapping in pairs { ["5"] = 5, ['"a"'] = "a", ["true"] = true } do
+    for shown, mapping in pairs { ["a number"] = 5, ["a string"] = "a", ["a boolean"] = true } do
       local _, err = guided:children_init(printers, specs, { child_mapping = mapping })
       assert.same({ "invalid_child_mapping", "child_mapping" }, { err.code, err.key })
       assert.matches("{ node names } } expected, got " .. shown, err.message, 1, true)

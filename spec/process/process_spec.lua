@@ -168,7 +168,7 @@ describe("process.send and receive", function()
     end
     refused("message: function", print)
     refused("message.args.on_done: function", { args = { on_done = print } })
-    refused("message[2][\"a b\"]: thread", { 1, { ["a b"] = coroutine.create(print) } })
+    refused("message[2][...]: thread", { 1, { ["a b"] = coroutine.create(print) } })
     refused("message.m: table with a metatable", { m = setmetatable({}, { __index = {} }) })
     refused("message: table with a metatable", setmetatable({}, { __newindex = {} }))
     refused("message: table with a metatable", setmetatable({}, { __len = print }))

@@ -21,6 +21,7 @@ local previous = os_process.lua([[
     LUA_CPATH = tree .. "/build/release/?.so;;",
   },
 })
+require "phub.core".show_values() -- the previous release has every key in the path of an error
 local own = json_texts(seed, COUNT)
 assert(previous:wait(WAIT_MS).code == 0, previous.errors)
 local next_line = folders.read(path):gmatch "[^\n]+"

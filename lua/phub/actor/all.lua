@@ -52,7 +52,7 @@ end
 local function check_call(item, position)
   local last = last_position(item, MAX_FIELDS)
   if not (last and reference.is(item[1])) then
-    mistakes.raise("actor.all: item %d: %s expected, got %s", position, FORM, schema.show(item))
+    mistakes.raise("actor.all: item %d: %s expected, got %s", position, FORM, schema.describe(item))
   end
   local def, spec, options = reference.parts(item[1])
   if not def.methods[item[2]] then

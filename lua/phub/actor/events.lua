@@ -55,7 +55,7 @@ function events.size(event) return #event.members + #(event.to or "") + OVERHEAD
 local function new_event(name, data, options)
   local quoted = not schema.string(MAX_NAME)(name) and json.encode(name)
   if not quoted then
-    mistakes.raise("actor.emit: a name of 1 to %d bytes of UTF-8 expected, got %s", MAX_NAME, schema.show(name))
+    mistakes.raise("actor.emit: a name of 1 to %d bytes of UTF-8 expected, got %s", MAX_NAME, schema.describe(name))
   end
   if options ~= nil then mistakes.check_options("actor.emit", options, RULES) end
   if options and not options.to then

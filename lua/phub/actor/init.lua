@@ -75,7 +75,7 @@ end
 ---@param fn fun()
 function actor.on_start(fn)
   fn = callable.to_function(fn)
-  if type(fn) ~= "function" then mistakes.raise("actor.on_start: a function expected, got %s", schema.show(fn)) end
+  if type(fn) ~= "function" then mistakes.raise("actor.on_start: a function expected, got %s", schema.describe(fn)) end
   if core.once_is_intercepted() or context.reader() then
     mistakes.raise "actor.on_start does not work inside a method: call it when the file loads"
   end
@@ -161,9 +161,9 @@ function actor.limit(name, options) return require "phub.actor.limits".declare(n
 function actor.changed(name, stage)
   local instance = context.expect "changed"
   local expected = schema.string(255)(name)
-  if expected then mistakes.raise("actor.changed: the name must be %s, got %s", expected, schema.show(name)) end
+  if expected then mistakes.raise("actor.changed: the name must be %s, got %s", expected, schema.describe(name)) end
   if stage ~= nil and stage ~= "settled" then
-    mistakes.raise('actor.changed: "settled" or nothing expected after the name, got %s', schema.show(stage))
+    mistakes.raise('actor.changed: "settled" or nothing expected after the name, got %s', schema.describe(stage))
   end
   return answers.ask(instance, name, stage == "settled")
 end
@@ -213,7 +213,7 @@ local function timer_name(what, method, ...)
   local migrating = migration.current()
   local def = (migrating or context.expect(what)).def
   if type(method) ~= "string" then
-    mistakes.raise("actor.%s: the name of a method expected, got %s", what, schema.show(method))
+    mistakes.raise("actor.%s: the name of a method expected, got %s", what, schema.describe(method))
   end
   if not def.methods[method] and not (migrating and what == "cancel") then
     mistakes.raise("actor.%s: %s", what, mistakes.no_method(def, method))
@@ -258,7 +258,8 @@ end
 -- `ms` is a delay for "after", and a time for "at".
 local function set_timer(what, ms, ...)
   if type(ms) ~= "number" or ms ~= ms then
-    mistakes.raise('actor.%s: milliseconds expected, got %s: write actor.%s(ms, "method")', what, schema.show(ms), what)
+    mistakes.raise('actor.%s: milliseconds expected, got %s: write actor.%s(ms, "method")', what,
+      schema.describe(ms), what)
   end
   local name, note = timer_name(what, ...)
   if not has_timers() then return end

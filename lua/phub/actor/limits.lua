@@ -23,7 +23,7 @@ local declared = {} ---@type table<string, phub.limit>
 ---@return phub.limit
 function actor_limits.declare(name, options)
   local wanted = schema.string(registry.MAX_NAME)(name)
-  if wanted then mistakes.raise("actor.limit: the name must be %s, got %s", wanted, schema.show(name)) end
+  if wanted then mistakes.raise("actor.limit: the name must be %s, got %s", wanted, schema.describe(name)) end
   mistakes.check_options("actor.limit", options, RULES)
   if options.per and not options.rate then mistakes.raise "actor.limit: the option per needs a rate" end
   if not (options.rate or options.concurrent) then mistakes.raise "actor.limit: give rate, concurrent or both" end

@@ -39,7 +39,7 @@ local function failure_of(reader, message, reason)
   local traceback = type(reason) == "table" and "\n" .. reason[3] or ""
   local _ <close> = once.enter_origin(nil, nil, reader.call and reader.call.span)
   core.log("error", ("hub %s: child %s has failed in the reader %s: %s%s"):format(registry.HUB,
-    registry.id(reader.def, reader.name), messages.describe(message), core.text(raised), traceback))
+    registry.id(reader.def, reader.name), messages.describe(message, core.describe), core.text(raised), traceback))
   local outcome = once.failure("exit", "the reader has failed", reason)
   outcome.error.rolled_back, outcome.unchanged = true, true
   return outcome
@@ -58,7 +58,8 @@ local function call_method(reader, data, message)
   local def = reader.def
   local self = data or states.adopt(def, core.copy(def.state))
   local to_reply = message.is_awaited and awaited_reply or messages.reply
-  local reply, drops_reason = to_reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
+  local reply, drops_reason, cause = to_reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
+  if cause then messages.log_refusal(registry.id(def, reader.name), message, cause) end
   if drops_reason then mistakes.warn_of_false(def, message[1]) end
   if reader.call then reader.call.reply = reply end
   return message.takes_json and pack_as_json(reply[1]) or once.pack(reply, "reply")

@@ -20,7 +20,8 @@ local RULES = {
 ---@return any
 local function check_name(def, name)
   return actor_names.parse(name) or
-    mistakes.raise("the name of an actor of type %s must be %s, got %s", def.name, actor_names.RULE, schema.show(name))
+    mistakes.raise("the name of an actor of type %s must be %s, got %s", def.name, actor_names.RULE,
+      schema.describe(name))
 end
 
 local function check_options(def, options)

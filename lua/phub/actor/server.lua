@@ -23,7 +23,6 @@ local program = require "phub.internal.program"
 local readers = require "phub.actor.readers"
 local recent_errors = require "phub.inspect.recent_errors"
 local records = require "phub.actor.state.records"
-local refusal_log = require "phub.internal.refusal_log"
 local registry = require "phub.actor.base.registry"
 local schedules = require "phub.actor.timers.schedules"
 local rows = require "phub.actor.state.rows"
@@ -82,6 +81,12 @@ local function intercept(instance, message)
   return reply
 end
 
+local function log_refusal(instance, message, reply, reason)
+  if instance.logged_reply == reply then return end
+  instance.logged_reply = reply
+  messages.log_refusal(select(2, core.once_child()), message, reason)
+end
+
 local function call_method(instance, plan, message)
   local def = instance.def
   local data = instance.data
@@ -91,7 +96,8 @@ local function call_method(instance, plan, message)
   end
   instance.caller = message.caller
   instance.fields = data
-  local reply, drops_reason = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
+  local reply, drops_reason, cause = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
+  if cause then log_refusal(instance, message, reply, cause) end
   if drops_reason and not def.is_hidden then mistakes.warn_of_false(def, message[1]) end
   instance.fields = false
   if instance.new_timers then dropped.check(instance, message[1]) end
@@ -155,10 +161,8 @@ end
 
 -- Nobody receives the refusal of a cast or a timer, so it is logged.
 local function run_unanswered(instance, message)
-  local reason = run(instance, message).reason
-  if reason == nil then return end
-  local _, id = core.once_child()
-  refusal_log.add(registry.HUB, id, message[1], messages.describe(message), core.text(reason))
+  local reply = run(instance, message)
+  if reply.reason ~= nil then log_refusal(instance, message, reply, reply.reason) end
 end
 
 local function timer_message(event)
@@ -198,10 +202,10 @@ local function timer_discarded(instance, event)
   core.log("error", ("hub %s: child %s has lost a schedule: %s"):format(registry.HUB, id, core.text(err)))
 end
 
-local function describe_message(value)
-  if messages.is_valid(value) then return messages.describe(value) end
+local function describe_message(value, show)
+  if messages.is_valid(value) then return messages.describe(value, show) end
   local message = timer_message(value)
-  return message and "the timer " .. messages.describe(message)
+  return message and "the timer " .. messages.describe(message, show)
 end
 
 local function method_of(value)

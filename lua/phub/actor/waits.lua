@@ -112,10 +112,10 @@ end
 ---@param reader any
 local function check_arguments(def, ms, reader)
   if type(ms) ~= "number" or ms ~= ms then
-    mistakes.raise('actor.wait: milliseconds expected, got %s: write actor.wait(ms, "reader")', schema.show(ms))
+    mistakes.raise('actor.wait: milliseconds expected, got %s: write actor.wait(ms, "reader")', schema.describe(ms))
   end
   if type(reader) ~= "string" then
-    mistakes.raise("actor.wait: the name of a reader expected, got %s", schema.show(reader))
+    mistakes.raise("actor.wait: the name of a reader expected, got %s", schema.describe(reader))
   end
   if not def.methods[reader] then mistakes.raise("actor.wait: %s", mistakes.no_method(def, reader)) end
   if not (def.readers and def.readers[reader]) then

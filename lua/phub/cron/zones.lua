@@ -26,7 +26,7 @@ local function is_portable(name) return name ~= "localtime" and name ~= "posixru
 function zones.open(name)
   if opened[name] then return opened[name] end
   if #name > MAX_NAME or not name:find "^[A-Za-z][A-Za-z0-9/_+-]*$" or not is_portable(name) then
-    return nil, ('a name such as "Europe/Berlin" expected, got %q'):format(name:sub(1, MAX_NAME))
+    return nil, ('a name such as "Europe/Berlin" expected, got %s'):format(core.describe(name))
   end
   local zone, problem = core.zone_open(name)
   if not zone and SUCCESSORS[name] then zone = core.zone_open(SUCCESSORS[name]) end

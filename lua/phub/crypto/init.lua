@@ -76,7 +76,9 @@ function crypto.equal(a, b) return core.equals_secret(check_string(1, "equal", a
 ---@return string
 function crypto.random(bytes)
   local wanted = schema.integer(0, MAX_RANDOM)(bytes)
-  if wanted then error(("bad argument #1 to 'random' (%s expected, got %s)"):format(wanted, schema.show(bytes)), 2) end
+  if wanted then
+    error(("bad argument #1 to 'random' (%s expected, got %s)"):format(wanted, schema.describe(bytes)), 2)
+  end
   return record("crypto.random", core.random_bytes, bytes)
 end
 

@@ -114,7 +114,7 @@ local function refuse(key, problem) return core.refuse("invalid_argument", key, 
 ---@return phub.find.plan?
 ---@return phub.error?  `invalid_argument`, with `key`
 function query.plan(type_name, given)
-  local key, message = schema.check(given, RULES)
+  local key, message = schema.check(given, RULES, schema.describe)
   if key ~= nil then return refuse(fields.is_name(key) and key or "a key of the query", message) end
   if claims[given.where] and not next(given.where) then return refuse("where", "the token's claim is empty") end
   local conditions = {}

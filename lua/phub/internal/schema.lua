@@ -95,20 +95,33 @@ end
 --- Checks each field of `t`; an absent one is left to its default.
 ---@param t table
 ---@param rules table<string, phub.schema.rule>
+---@param show? fun(value: any): string  schema.show, unless the fields may hold data
 ---@return any key  the field that is wrong, nil when none is
 ---@return string? message
-function schema.check(t, rules)
+function schema.check(t, rules, show)
   for key, value in next, t do
     local rule = rules[key]
     local wanted = rule and rule(value)
     local is_wrong = wanted or not rule
     if is_wrong and program.is_phub_module(t) then return "self", schema.USE_A_DOT end
     if not rule then return key, "unknown" end
-    if wanted then return key, ("%s expected, got %s"):format(wanted, schema.show(value)) end
+    if wanted then return key, ("%s expected, got %s"):format(wanted, (show or schema.show)(value)) end
   end
 end
 
---- A value as a short piece of a message.
+--- A wrong value that may come from an argument or a state, as a piece of a message: see lua/src/values/describe.h.
+---@param value any
+---@return string
+function schema.describe(value)
+  local text = core.describe(value)
+  if text == "a string" then return value == "" and "an empty string" or ("a string of %d bytes"):format(#value) end
+  if text ~= "a number" then return text end
+  if value ~= value then return "NaN" end
+  if value < 0 then return "a negative number" end
+  return math.floor(value) ~= value and "a fraction" or text
+end
+
+--- A name or a setting as a short piece of a message.
 ---@return string
 function schema.show(value)
   if type(value) == "string" then

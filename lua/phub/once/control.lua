@@ -5,6 +5,7 @@ local cancels = require "phub.once.delivery.cancels"
 local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
+local divergence = require "phub.once.replay.divergence"
 local entries = require "phub.once.replay.entries"
 local failure = require "phub.once.failure"
 local instances = require "phub.once.base.instance"
@@ -47,10 +48,10 @@ local STALLED_MS, POLL_MS = 1000, 20 -- a callback that has run for that long ma
 
 local entry_text, message_text = timeline.entry_text, timeline.message_text
 
-local function journal_lines(self, message)
-  local lines = { message_text(self, message) }
+local function journal_lines(self, message, reveals)
+  local lines = { message_text(self, message, reveals) }
   for number, entry in ipairs(self.journal and self.journal.entries or {}) do
-    lines[number + 1] = ("%d. %s"):format(number, entry_text(entry, self.host))
+    lines[number + 1] = ("%d. %s"):format(number, entry_text(entry, self.host, reveals))
   end
   return lines
 end
@@ -58,13 +59,14 @@ end
 local function suspension_of(self)
   local head = self.journal and self.journal.head
   if not head or not head.error or head.abandoned then return nil end
-  return { error = head.error, attempts = head.attempts, journal = journal_lines(self, head.message) }
+  local lines = journal_lines(self, head.message, true)
+  return { error = divergence.reveal(head), attempts = head.attempts, journal = lines }
 end
 
 local function failing_cast(self, item)
   local message = item.message
   return { hub = message.hub, child = values.id_of(message.to), error = item.failure, attempts = item.attempts,
-    message = (entries.text(message.body, self.host.describe_message)) }
+    message = (entries.text(message.body, self.host.describe_message, true)) }
 end
 
 local function count(map)
@@ -212,7 +214,7 @@ function control.status(pid)
     outbox = self.outbox.count > 0 and self.outbox.count or nil,
     queues = self.outbox.count > 0 and backlog.longest(self) or nil,
     receipts = count(self.receipts), keys = keys > 0 and keys or nil,
-    running = run and { message = message_text(self, run.message), ms = math.floor(core.now() - run.began_at) },
+    running = run and { message = message_text(self, run.message, true), ms = math.floor(core.now() - run.began_at) },
     step = running_step(run), limit = awaited_limit(run), retries_in = time_until_retry(run),
     obstacle = run and run.obstacle, run = timeline.of(self),
   }
@@ -277,15 +279,17 @@ end
 -- too large for a journal has no receipt and is no timer, so the end of the process discards it.
 local function abandon_callback(self, suspension)
   local kind = suspension.attempts > 0 and "suspended" or "running"
-  local lines = table.concat(suspension.journal, "\n")
-  local warning = ("abandons its %s callback: %s\n%s"):format(kind, suspension.error, lines)
+  local head = self.journal and self.journal.head
+  local lines = table.concat(journal_lines(self, head and head.message or self.run.message), "\n")
+  local problem = kind == "suspended" and head.error or suspension.error
+  local warning = ("abandons its %s callback: %s\n%s"):format(kind, problem, lines)
   return cancels.abandon(self, warning) and { suspended = suspension } or nil
 end
 
 local function abandon_cast(self, item)
   local cast = failing_cast(self, item)
-  self:log("warn",
-    ("abandons a cast to %s of hub %s with %s: %s"):format(cast.child, cast.hub, cast.message, cast.error))
+  local message = entries.text(item.message.body, self.host.describe_message)
+  self:log("warn", ("abandons a cast to %s of hub %s with %s: %s"):format(cast.child, cast.hub, message, cast.error))
   outbox.interrupt(self, item, function() return outbox.answered {} end)
   return self:checkpoint() and { failing_casts = { cast } } or nil
 end
@@ -301,7 +305,7 @@ local function await_stall(self)
   local is_stalled = self:is_alive() and self.run == run and run.phase ~= "calling" and run.phase ~= "returned"
   if not is_stalled or self.ended then return nil end
   return { error = run.phase == "stepping" and "its step does not return" or "it does not return", attempts = 0,
-    journal = journal_lines(self, run.message) }
+    journal = journal_lines(self, run.message, true) }
 end
 
 local function nothing_to_abandon(self)

@@ -4,7 +4,6 @@ local core = require "phub.core"
 local due_times = require "phub.once.replay.due_times"
 local entries = require "phub.once.replay.entries"
 local errors = require "phub.internal.error"
-local values = require "phub.once.base.values"
 
 local timeline = {}
 
@@ -31,10 +30,10 @@ local MAX_ITEMS, MAX_RESULTS = 200, 20
 local UNITS = { { "d", 86400000 }, { "h", 3600000 }, { "min", 60000 }, { "s", 1000 } }
 
 -- A step whose result must not be shown, as that of phub.http, has a summary in it.
-local function summary_of(results)
+local function summary_of(results, show)
   if type(results[1]) == "table" and results[1].__summary then return results[1].__summary end
   local texts = {}
-  for i = 1, math.min(results.n, MAX_RESULTS) do texts[i] = values.show(results[i]) end
+  for i = 1, math.min(results.n, MAX_RESULTS) do texts[i] = show(results[i]) end
   return texts[1] and table.concat(texts, ", ") or "done"
 end
 
@@ -49,10 +48,11 @@ end
 
 ---@param entry phub.once.entry
 ---@param host phub.once.host
+---@param reveals? boolean  as for entries.text
 ---@return string
 ---@return "done"|"failed"|"pending"
-function timeline.entry_text(entry, host)
-  local text, outcome = entries.describe(entry, host), entry.result or entry.outcome
+function timeline.entry_text(entry, host, reveals)
+  local text, outcome = entries.describe(entry, host, reveals), entry.result or entry.outcome
   if entry.marker then return text, "done" end
   if entry.refusal then return text .. ": refused", "failed" end
   if entry.sent then return text .. ": sent", "done" end
@@ -65,15 +65,17 @@ function timeline.entry_text(entry, host)
     local summary, state = sql_summary(entry)
     return text .. ": " .. summary, state
   end
-  return text .. ": " .. entries.text(outcome.reply, entry.kind == "call" and host.describe_reply or summary_of), "done"
+  local describe = entry.kind == "call" and host.describe_reply or summary_of
+  return text .. ": " .. entries.text(outcome.reply, describe, reveals), "done"
 end
 
 ---@param self phub.once.instance
 ---@param message phub.once.input
+---@param reveals? boolean  as for entries.text
 ---@return string
-function timeline.message_text(self, message)
+function timeline.message_text(self, message, reveals)
   if not message.body then return message.callback end
-  local text, is_own = entries.text(message.body, self.host.describe_message)
+  local text, is_own = entries.text(message.body, self.host.describe_message, reveals)
   return is_own and text or ("%s with %s"):format(message.callback, text)
 end
 
@@ -120,7 +122,7 @@ local function sleep_item(sleep)
 end
 
 local function entry_item(entry, host)
-  local text, state = timeline.entry_text(entry, host)
+  local text, state = timeline.entry_text(entry, host, true)
   local kind = entry.wait and "wait" or entry.kind
   return { kind = kind, text = text, state = state, hub = entry.hub, child = entry.child, at = entry.at }
 end
@@ -154,9 +156,9 @@ function timeline.of(self)
   end
   local attempt_began = run and core.wall() - math.floor(core.now() - run.began_at)
   local waiting = journal and due_times.open_wait(journal)
-  local question = waiting and entries.text(waiting.body, self.host.describe_message)
+  local question = waiting and entries.text(waiting.body, self.host.describe_message, true)
   return {
-    message = timeline.message_text(self, message),
+    message = timeline.message_text(self, message, true),
     began = message.notes and message.notes[0] or attempt_began,
     task = self.host.describe_task(self.state),
     due = journal and due_times.of(journal),

@@ -55,7 +55,7 @@ once.track_views()
 local function checked(what, options, rules)
   if options == nil then return {} end
   if type(options) ~= "table" then raise("%s: a table of options expected, got a %s", what, type(options)) end
-  local key, message = schema.check(options, rules)
+  local key, message = schema.check(options, rules, schema.describe)
   if key ~= nil then raise("%s: option %s: %s", what, key, message) end
   return options
 end

@@ -4,6 +4,7 @@
 #include "arguments/arguments.h"
 #include "preempt/pieces.h"
 #include "process/once.h"
+#include "values/describe.h"
 
 #define CHILD_METADATA "child_metadata"
 
@@ -17,7 +18,7 @@ static void refuse(lph_options *o, int err, const char *key, const char *message
 /* the value on the top */
 static void wrong(lua_State *L, lph_options *o, int err, const char *key, const char *message) {
   char value[100], text[sizeof o->message];
-  lph_show(L, -1, value, sizeof value);
+  lph_describe(L, -1, value, sizeof value);
   snprintf(text, sizeof text, "%s, got %s", message, value);
   refuse(o, err, key, text);
 }
@@ -67,7 +68,7 @@ int lph_metadata_pack(lph_ctx *ctx, lua_State *L, int idx, const char *name, ph_
 static int refuse_id(lua_State *L, int code, int idx, const char *message, int got) {
   char id[100], value[100] = "", text[300];
   lph_text(L, idx, id, sizeof id);
-  if (got) lph_show(L, got, value, sizeof value);
+  if (got) lph_describe(L, got, value, sizeof value);
   snprintf(text, sizeof text, "child %s: %s%s%s", id, message, got ? ", got " : "", value);
   int n = lph_refuse(L, code, CHILD_METADATA, text);
   lua_pushvalue(L, idx);

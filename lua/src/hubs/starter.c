@@ -2,6 +2,7 @@
 
 #include "process/lsched.h"
 #include "values/advice.h"
+#include "values/describe.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -94,9 +95,8 @@ static ph_bytes *bad_result(lph_ctx *ctx, lua_State *L, int n) {
   if (lua_isfunction(L, n + 1)) lph_place(L, n + 1, place);
   if (n >= 1 && !lua_isnil(L, 1)) {
     ph_pid pid;
-    const char *type = lph_to_pid(L, 1, &pid) ? "pid of another node" : luaL_typename(L, 1);
-    int len = snprintf(value, sizeof value, "a %s, ", type);
-    lph_text(L, 1, value + len, sizeof value - (size_t)len);
+    int len = lph_to_pid(L, 1, &pid) ? snprintf(value, sizeof value, "a pid of another node, ") : 0;
+    lph_describe(L, 1, value + len, sizeof value - (size_t)len);
   }
   ph_logf(
       ctx->env, PH_LOG_WARN,

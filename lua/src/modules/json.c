@@ -14,6 +14,7 @@
 #include "modules/modules.h"
 #include "preempt/pieces.h"
 #include "process/once.h"
+#include "values/describe.h"
 #include "values/values.h"
 
 /* ---- jansson's trees */
@@ -61,6 +62,12 @@ static char *repair_utf8(char *text) {
   return text;
 }
 
+/* Jansson ends a message with the token that it has been reading. */
+static void remove_token(char *message) {
+  char *token = strstr(message, " near '");
+  if (token) *token = '\0';
+}
+
 static int fail(lua_State *L, const char *code, const char *message) {
   lua_pushnil(L);
   lph_push_error_code(L, code, message);
@@ -84,7 +91,7 @@ static bool add_step(decoder *d, const char *name, size_t index) {
   snprintf(rest, sizeof rest, "%s", d->path);
   if (!name)
     snprintf(d->path, LPH_PATH, "[%zu]%.180s", index, rest);
-  else if (lph_is_name(name, strlen(name)))
+  else if (lph_is_public_name(d->L, name, strlen(name)))
     snprintf(d->path, LPH_PATH, ".%.64s%.180s", name, rest);
   else
     snprintf(d->path, LPH_PATH, "[...]%.180s", rest);
@@ -199,6 +206,7 @@ static int decode(lua_State *L) {
     return push_value(&d, t->root, levels) ? 1 : fail(L, "invalid_json", describe_problem(&d));
   if (!e.text[0] || json_error_code(&e) == json_error_out_of_memory)
     return lph_raise(L, PH_ENOMEM, NULL);
+  if (!lph_shows_values(L)) remove_token(e.text);
   return fail(L, "invalid_json",
               lua_pushfstring(L, "line %d, column %d: %s", e.line, e.column, repair_utf8(e.text)));
 }

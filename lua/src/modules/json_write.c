@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "modules/json_text.h"
 #include "process/once.h"
+#include "values/describe.h"
 #include "values/values.h"
 
 enum {
@@ -230,11 +231,28 @@ static bool may_have_cause(lua_State *L, int idx, int kind) {
   return !is_refusal;
 }
 
+/* The message of an error from a database or another service names its address, user or tables. So
+ * the error's code replaces that message, which is on the top. */
+static void hide_outside_message(writer *w, int idx) {
+  static const char *const codes[] = {"noconnection", "timeout", "bad_response", "sql"};
+  lua_State *L = w->L;
+  int message = lua_gettop(L);
+  for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1)) {
+    if (!is_text(L, -2, "code")) continue;
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+      if (!is_text(L, -1, codes[i])) continue;
+      lua_copy(L, -1, message);
+      w->writing->has_hidden = true;
+    }
+  }
+}
+
 static bool put_members(writer *w, int idx, int kind, int depth) {
   lua_State *L = w->L;
   size_t start = w->out->len, first = w->members.len;
   bool hides_reason = w->writing->hides_causes && may_have_cause(L, idx, kind);
   for (lua_pushnil(L); lua_next(L, idx); lua_settop(L, idx + 1)) {
+    if (hides_reason && is_text(L, idx + 1, "message")) hide_outside_message(w, idx);
     if (hides_reason && is_text(L, idx + 1, "reason"))
       w->writing->has_hidden = true;
     else if (!put_member(w, idx + 1, depth))
@@ -316,13 +334,10 @@ static bool put_value(writer *w, int idx, int depth) {
 
 /* Puts the key at `idx` before the path. A long path loses its end. */
 static void add_to_path(lua_State *L, int idx, char path[LPH_PATH]) {
-  char key[64], rest[LPH_PATH];
-  size_t n;
-  const char *name = lua_type(L, idx) == LUA_TSTRING ? lua_tolstring(L, idx, &n) : NULL;
-  bool is_name = name && lph_is_name(name, n);
-  is_name ? lph_text(L, idx, key, sizeof key) : lph_show(L, idx, key, sizeof key);
+  char step[LPH_STEP], rest[LPH_PATH];
+  lph_describe_step(L, idx, step);
   memcpy(rest, path, sizeof rest);
-  snprintf(path, LPH_PATH, "%s%s%s%.180s", is_name ? "." : "[", key, is_name ? "" : "]", rest);
+  snprintf(path, LPH_PATH, "%s%.180s", step, rest);
 }
 
 int lph_json_write(lph_ctx *ctx, lua_State *L, lph_json_writing *writing) {

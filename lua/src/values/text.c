@@ -1,8 +1,9 @@
 /* Values as one readable line: for logs, for errors that are printed, and in the place of an error
- * value that cannot travel. */
+ * value that cannot travel. Arguments and states go through describe.h instead. */
 #include <stdio.h>
 #include <string.h>
 
+#include "values/describe.h"
 #include "values/values.h"
 
 enum { MAX_TABLES = 4 }; /* tables within tables that are shown */
@@ -235,4 +236,5 @@ static const luaL_Reg functions[] = {
 
 void lph_open_text(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
+  lph_open_describe(ctx, L);
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "values/describe.h"
 #include "values/keys.h"
 #include "values/values.h"
 #include "values/versioned.h"
@@ -35,21 +36,8 @@ bool lph_is_name(const char *s, size_t n) {
 
 /* the key at idx as a step of the trail; the key is not converted in place */
 static void trail_key(lph_ctx *ctx, lua_State *L, int idx) {
-  char step[100];
-  size_t n = 0;
-  const char *s = lua_type(L, idx) == LUA_TSTRING ? lua_tolstring(L, idx, &n) : NULL;
-  if (s && lph_is_name(s, n))
-    snprintf(step, sizeof step, ".%s", s);
-  else if (s)
-    snprintf(step, sizeof step, "[\"%.64s\"]", s);
-  else if (lua_isinteger(L, idx))
-    snprintf(step, sizeof step, "[%lld]", (long long)lua_tointeger(L, idx));
-  else if (lua_type(L, idx) == LUA_TNUMBER)
-    snprintf(step, sizeof step, "[%.14g]", (double)lua_tonumber(L, idx));
-  else if (lua_isboolean(L, idx))
-    snprintf(step, sizeof step, "[%s]", lua_toboolean(L, idx) ? "true" : "false");
-  else
-    snprintf(step, sizeof step, "[%s]", lua_typename(L, lua_type(L, idx)));
+  char step[LPH_STEP];
+  lph_describe_step(L, idx, step);
   trail_prepend(ctx, step);
 }
 

@@ -16,6 +16,7 @@ local context = {}
 ---@field refusal? phub.error  the latest that a helper has returned
 ---@field is_deleted? boolean
 ---@field transaction? phub.rows.transaction  once the method has used rows
+---@field logged_reply? phub.actor.reply  the last refusal that the log has
 ---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
 ---@field is_migrated? true  its start has needed migrate_state
 ---@field store? phub.rows.store  once any method has used rows

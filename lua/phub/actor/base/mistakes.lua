@@ -65,9 +65,9 @@ end
 ---@param rules table<string, phub.schema.rule>
 function mistakes.check_options(what, options, rules)
   if type(options) ~= "table" then
-    mistakes.raise("%s: a table of options expected, got %s", what, schema.show(options))
+    mistakes.raise("%s: a table of options expected, got %s", what, schema.describe(options))
   end
-  local key, message = schema.check(options, rules)
+  local key, message = schema.check(options, rules, schema.describe)
   if key == nil then return end
   if rules[key] then mistakes.raise("%s: option %s: %s", what, key, message) end
   mistakes.raise("%s: unknown option %s: %s", what, schema.show(key), advice(key, rules, "options"))

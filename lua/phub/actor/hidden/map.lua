@@ -135,7 +135,9 @@ local function without_cursor(items)
 end
 
 local function check_items(items)
-  if type(items) ~= "table" then mistakes.raise("actor.map: a list of items expected, got %s", schema.show(items)) end
+  if type(items) ~= "table" then
+    mistakes.raise("actor.map: a list of items expected, got %s", schema.describe(items))
+  end
   local count = 0
   for _ in core.unordered_next, items do count = count + 1 end
   if count > MAX_ITEMS then

@@ -95,12 +95,13 @@ local function end_job(instance, def, ok, ...)
     return { error = core.error(err.code, err.message) }
   end
   if select("#", ...) == 0 or is_rollback(...) then check_result_taken(job) end
-  local reply = messages.reply(...)
+  local reply, _, cause = messages.reply(...)
   instance.call.reply = reply
   if reply.reason == nil then return { result = job.map and copy_result(job, reply[1]) } end
-  if job.map then return { error = messages.refusal(def, job.name, reply) } end
-  core.log("warn", ("hub %s: %s has refused: %s"):format(registry.HUB, title(job), core.text(reply.reason)))
-  return {}
+  if cause or not job.map then
+    core.log("warn", ("hub %s: %s has refused: %s"):format(registry.HUB, title(job), core.text(cause or reply.reason)))
+  end
+  return { error = job.map and messages.refusal(def, job.name, reply) or nil }
 end
 
 function Runner:run()
@@ -134,10 +135,10 @@ local function timer_discarded(instance, _, cause)
   hidden.after(0, "report")
 end
 
-local function describe_message(value)
+local function describe_message(value, show)
   local timer = server.timer_message(value)
   if timer and timer[1] == "run" then return timer[2] end
-  return server.describe_message(value)
+  return server.describe_message(value, show)
 end
 
 -- Observers see the run of a job as a call of its owner.

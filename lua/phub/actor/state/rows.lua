@@ -70,7 +70,7 @@ local function check_key(operation, value)
   local key = format.key(value)
   if not key then
     mistakes.raise("%s: a key is an integer or a string of up to %d bytes, got %s", operation, format.MAX_KEY_BYTES,
-      type(value) == "string" and ("one of %d bytes"):format(#value) or schema.show(value))
+      type(value) == "string" and ("one of %d bytes"):format(#value) or schema.describe(value))
   end
   return key --[[@as phub.rows.key]]
 end

@@ -61,7 +61,7 @@ end
 function owner.cancel(id)
   local instance = context.expect "cancel_task"
   if id and type(id) ~= "string" then
-    mistakes.raise("actor.cancel_task: the result of actor.task expected, got %s", schema.show(id))
+    mistakes.raise("actor.cancel_task: the result of actor.task expected, got %s", schema.describe(id))
   end
   if not id or not records.get(instance, TASKS, id) then return false end
   records.put(instance, TASKS, id, nil)

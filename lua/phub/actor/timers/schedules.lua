@@ -26,7 +26,7 @@ function schedules.parse(when)
   if type(when) == "number" and when >= 1 and when <= MAX_INTERVAL_MS then return math.ceil(when) end
   if type(when) ~= "table" then
     mistakes.raise('actor.every: 1 to 1e12 ms, or a table such as { cron = "0 2 * * *" } expected, got %s',
-      schema.show(when))
+      schema.describe(when))
   end
   mistakes.check_options("actor.every", when, RULES)
   if not when.cron then mistakes.raise "actor.every: cron: missing" end
@@ -104,7 +104,7 @@ function schedules.renew(name, note, fired_at)
   if not (due and text) then return end
   local cron, zone, fields = require "phub.cron", text:match "^(%S+) (.*)$"
   local schedule, problem = cron.new(fields, zone)
-  if not schedule then error(("the schedule of %s: %s"):format(name, problem), 0) end
+  if not schedule then error(("the schedule of %s: %s"):format(name:match "^[^(]*", problem), 0) end
   local now = fired_at or core.wall()
   local after = due - now < MOST_EARLY_MS and math.max(now, due) or now
   set_cron(name, letters, schedule, now, cron.next(schedule, after))

@@ -149,6 +149,7 @@ end
 ---@return function?
 ---@return string? problem
 local function load_program(given)
+  if given.dev then require "phub.core".show_values() end
   if given[HOSTS] then allowed_hosts.restrict(given[HOSTS]) end
   if given[HOSTS] or given[DATABASES] then allowed_databases.restrict(given[DATABASES] or {}) end
   local directory = given[1]:match "^.*/" or "./"

@@ -15,6 +15,7 @@ local response = {}
 ---@field body string
 ---@field file? phub.gateway.file_part  instead of the body
 ---@field failure? phub.gateway.failure  that the response reports
+---@field static_name? string  of the file of --static that is served, for the span
 ---@field value_with_causes? any  whose JSON is the body, without the causes of the errors in it
 ---@field stream? fun(socket: phub.gateway.socket)  writes the body; the connection is closed when it returns
 

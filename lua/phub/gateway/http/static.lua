@@ -156,6 +156,7 @@ function static.get(request, config, segments)
     path, kind = resolve(site, name)
   end
   local reply = path and kind == "file" and serve_file(request, site, name, path) or response.not_found(NO_FILE)
+  if reply.status < 400 then reply.static_name = name end
   return depends_on_accept and response.vary_by_accept(reply) or reply
 end
 

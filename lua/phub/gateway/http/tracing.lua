@@ -1,5 +1,5 @@
--- The spans of the gateway's requests, by OpenTelemetry's conventions for HTTP servers. The query is left out, since it
--- holds arguments and tokens. The span of a stream ends when the stream begins.
+-- The spans of the gateway's requests, by OpenTelemetry's conventions for HTTP servers. The query and the headers are left
+-- out, since they hold arguments and tokens. The span of a stream ends when the stream begins.
 local exporter = require "phub.trace.exporter"
 local headers = require "phub.trace.headers"
 local once = require "phub.once"
@@ -31,16 +31,18 @@ local function template_of(request, path)
   return "/" .. type_name .. "/{name}/" .. label
 end
 
---- A route's parameters may be secrets, as in /reset/{token}. So may a path that has missed its route.
+--- A route's parameters may be secrets, as in /reset/{token}. So may a path that has missed its route, its file or
+--- its method. An actor's name is an id.
 ---@param request phub.gateway.request
 ---@param path string
 ---@param template? string
----@param status integer
+---@param reply phub.gateway.response
 ---@return string
-local function redact(request, path, template, status)
-  local is_file = request.method_label == "_static" and status < 400
-  if request.type_label ~= "" or is_file then return path end
-  return template or "/REDACTED"
+local function redact(request, path, template, reply)
+  if reply.static_name then return reply.static_name end
+  if request.type_label == "" then return template or "/REDACTED" end
+  if template then return path end
+  return "/" .. request.type_label .. "/REDACTED"
 end
 
 ---@param template? string
@@ -53,15 +55,15 @@ end
 
 ---@param span phub.trace.span
 ---@param request phub.gateway.request
----@param status integer
-local function finish(span, request, status)
+---@param reply phub.gateway.response
+local function finish(span, request, reply)
+  local status = reply.status
   local path = request.target:find("?", 1, true) and request.target:match "^[^?]*" or request.target
   local template = template_of(request, path)
   local route, name, attributes = route_of(template), requests.describe_method(request.method)
-  path = redact(request, path, template, status)
+  path = redact(request, path, template, reply)
   attributes = attributes .. route.attribute .. STATUSES[status] .. otlp.text("url.path", path) .. SCHEME ..
-    (VERSIONS[request.version] or "") .. otlp.text("client.address", request.address) ..
-    otlp.text("user_agent.original", request.headers["user-agent"] or nil)
+    (VERSIONS[request.version] or "") .. otlp.text("client.address", request.address)
   local error_type = status >= 500 and tostring(status) or nil
   exporter.add(spans.finish(span, name .. route.suffix, otlp.SERVER, attributes, error_type))
 end
@@ -78,7 +80,7 @@ function tracing.answer(route, request, config)
   local span = spans.begin(parent, true)
   local _ <close> = once.enter_origin(nil, nil, spans.context(span))
   local reply = route(request, config)
-  if span.is_sampled then finish(span, request, reply.status) end
+  if span.is_sampled then finish(span, request, reply) end
   return reply
 end
 

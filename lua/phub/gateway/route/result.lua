@@ -37,7 +37,7 @@ end
 ---@return string[]
 local function values_of(name, value)
   if type(name) ~= "string" or not name:find "^[-0-9A-Za-z!#$%%&'*+.^_`|~]+$" then
-    error(("%s is not the name of a header"):format(schema.show(name)), 0)
+    error(("%s is not the name of a header"):format(schema.describe(name)), 0)
   end
   local list, texts = type(value) == "table" and value or { value }, {}
   if json.is_object(list) then error(("the header %s must be a string or a list of strings"):format(name), 0) end
@@ -77,8 +77,8 @@ end
 ---@return phub.gateway.response
 function result.response(given)
   if type(given) ~= "table" then error("a table such as { status = 200 } expected, got " .. type(given), 0) end
-  local field, problem = schema.check(given, RULES)
-  if field ~= nil then error(("the field %s: %s"):format(schema.show(field), problem), 0) end
+  local field, problem = schema.check(given, RULES, schema.describe)
+  if field ~= nil then error(("the field %s: %s"):format(core.describe_key(field), problem), 0) end
   local status = math.tointeger(rawget(given, "status")) or 200
   local body, value = rawget(given, "body"), rawget(given, "json")
   local value_with_causes

@@ -143,13 +143,14 @@ DEFAULT.place_of = nothing
 ---@type fun(state: any): any
 DEFAULT.visible_state = function(state) return state end
 
----@type fun(message: any): string?
+--- Each value of the program in the text has to go through `show`, since the text may be logged.
+---@type fun(message: any, show: fun(value: any): string): string?
 DEFAULT.describe_message = nothing
 
 ---@type fun(message: any): string?
 DEFAULT.method_of = nothing
 
----@type fun(reply: any): string?
+---@type fun(reply: any, show: fun(value: any): string): string?
 DEFAULT.describe_reply = nothing
 
 ---@type fun(state: any): phub.once.task?

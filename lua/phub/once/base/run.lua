@@ -82,6 +82,7 @@ local runs = {}
 ---@field sleep_log? phub.once.sleep_log  in version 4
 ---@field skipped? integer  sleeps that the journal lacks, since the entry `skipped_after`
 ---@field skipped_after? integer
+---@field contrast? phub.once.contrast  of a divergence
 ---@field unlogged_skip? string  see divergence.note_skip
 ---@field time? integer  what notes.time has returned last
 ---@field timed_at? integer  `waits` plus `sleeps` at that moment

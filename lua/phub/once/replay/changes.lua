@@ -93,7 +93,7 @@ function changes.guard(self)
   local before, packed = snapshot(fields), pack(collections)
   return function()
     local key = restore(fields, before)
-    local text = key and ("the field %s of the state"):format(core.text(key))
+    local text = key and ("the field %s of the state"):format(core.describe_key(key))
     if not packed or core.equals_packed(collections, packed) then return text end
     for _, row in ipairs(snapshot_rows(core.once_unpack(packed))) do
       if restore(collections[row.collection][row.key], row.before) then text = "a row of " .. row.collection end
@@ -106,9 +106,9 @@ end
 ---@param outcome phub.once.outcome
 ---@return string?
 function changes.describe(outcome)
-  if outcome.changes then return ("the field %s of the state"):format(core.text((next(outcome.changes)))) end
+  if outcome.changes then return ("the field %s of the state"):format(core.describe_key((next(outcome.changes)))) end
   local row = outcome.row_changes and outcome.row_changes[1]
-  return row and ("the field %s of a row of %s"):format(core.text((next(row.fields))), row.collection)
+  return row and ("the field %s of a row of %s"):format(core.describe_key((next(row.fields))), row.collection)
 end
 
 --- Repeats the changes of a recorded step.

@@ -6,6 +6,10 @@ local program = require "phub.internal.program"
 
 local divergence = {}
 
+---@class phub.once.contrast  two entries that differ, in words
+---@field logged string  without their values
+---@field revealed string
+
 --- Sleeps that are shorter, and smaller changes of a sleep, never make a replay diverge. Programs pace themselves and
 --- poll with such sleeps, which may vary even though the code has not changed.
 divergence.BRIEF_MS = 60000
@@ -38,7 +42,10 @@ end
 function divergence.at_entry(self, run, new)
   local number = run.consumed + 1
   local old = self.journal.entries[number]
-  local difference = ("entry %d %s"):format(number, entries.contrast(old, new, self.host))
+  local contrast = entries.contrast(old, new, self.host)
+  local difference = ("entry %d %s"):format(number, contrast)
+  local revealed = entries.contrast(old, new, self.host, true)
+  if revealed ~= contrast then run.contrast = { logged = contrast, revealed = revealed } end
   local detail = { recorded = old, current = new }
   if old.marker then raise(run, difference, KEEP_MARKER, detail) end
   local advice = RESTORE
@@ -46,6 +53,16 @@ function divergence.at_entry(self, run, new)
   advice = advice .. UNREPEATABLE
   if old.request or new and new.request then advice = advice .. VARYING end
   raise(run, difference, advice, detail)
+end
+
+--- The error of a suspension with the values that have differed, for whoever has the cookie.
+---@param head phub.once.head
+---@return string
+function divergence.reveal(head)
+  local text, contrast = assert(head.error), head.contrast
+  if not contrast then return text end
+  local first, last = text:find(contrast.logged, 1, true)
+  return first and text:sub(1, first - 1) .. contrast.revealed .. text:sub(last + 1) or text
 end
 
 --- Raises, because the run may be about to repeat an unnamed transaction, whose outcome another one has taken.

@@ -183,34 +183,36 @@ end
 
 --- A packed value as text. A host can give its own text with describe_message and describe_reply.
 ---@param packed string
----@param describe? fun(value: any): string?
+---@param describe fun(value: any, show: fun(value: any): string): string?
+---@param reveals? boolean  shows the values, for whoever has the cookie. Otherwise the text is fit for the log
 ---@return string
 ---@return boolean  true if the text is the host's
-function entries.text(packed, describe)
+function entries.text(packed, describe, reveals)
   local value = core.once_unpack(packed)
-  if not describe then return core.text(value), false end
-  local ok, text = pcall(describe, value)
+  local ok, text = pcall(describe, value, reveals and values.show or core.describe)
   if ok and type(text) == "string" then return text, true end
-  return core.text(value), false
+  return reveals and core.text(value) or core.describe(value), false
 end
 
 --- An entry in words.
 ---@param entry phub.once.entry
 ---@param host phub.once.host
+---@param reveals? boolean  as for entries.text
 ---@return string
-function entries.describe(entry, host)
+function entries.describe(entry, host, reveals)
   if entry.marker then return ("the marker %q"):format(entry.marker) end
-  if entry.wait then return "a wait for " .. entries.text(entry.body, host.describe_message) end
+  if entry.wait then return "a wait for " .. entries.text(entry.body, host.describe_message, reveals) end
   if entry.kind == "step" then return (entry.name or "") == "" and "a step" or ("the step %q"):format(entry.name) end
   if entries.is_request(entry) then
     return ("a %s of %s"):format(entry.kind, table.concat(core.once_unpack(entry.body), ", "))
   end
-  return ("a %s to %s with %s"):format(entry.kind, entry.child, (entries.text(entry.body, host.describe_message)))
+  local message = entries.text(entry.body, host.describe_message, reveals)
+  return ("a %s to %s with %s"):format(entry.kind, entry.child, message)
 end
 
-local function describe_with_place(entry, host)
+local function describe_with_place(entry, host, reveals)
   local request = entry.request
-  if not request then return entries.describe(entry, host) end
+  if not request then return entries.describe(entry, host, reveals) end
   return ("the request %s%s%s"):format(request.summary, request.name and (" named %q"):format(request.name) or "",
     request.place and " at " .. request.place or "")
 end
@@ -221,18 +223,36 @@ local function differing_part(recorded, new)
   return recorded.url ~= new.url and ", with another URL" or recorded.body ~= new.body and ", with another body" or ""
 end
 
+-- For two messages that read alike without their values.
+local function differing_argument(recorded, new, host)
+  local old_message, new_message = core.once_unpack(recorded.body), core.once_unpack(new.body)
+  if type(old_message) == "table" and type(new_message) == "table" then
+    local has_method = host.method_of(new_message) ~= nil
+    for i = 1, has_method and new_message.n or #new_message do
+      if not core.equals_packed(old_message[i], (core.once_pack(new_message[i], "message"))) then
+        return has_method and (", with another argument %d"):format(i - 1) or (", with another item %d"):format(i)
+      end
+    end
+  end
+  return ", with other values"
+end
+
 --- Two entries that do not match, in words. Either may be missing.
 ---@param recorded phub.once.entry?
 ---@param new phub.once.entry?
 ---@param host phub.once.host
+---@param reveals? boolean  as for entries.text
 ---@return string
-function entries.contrast(recorded, new, host)
-  local before = recorded and describe_with_place(recorded, host) or "missing"
+function entries.contrast(recorded, new, host, reveals)
+  local before = recorded and describe_with_place(recorded, host, reveals) or "missing"
   if not new then return ("was %s, and now is left out"):format(before) end
   local is_other_read = recorded and recorded.sql and new.sql and recorded.name == new.name
   if is_other_read then return ("was %s, and now has another text or other parameters"):format(before) end
-  return ("was %s, and now is %s%s")
-    :format(before, describe_with_place(new, host), differing_part(recorded and recorded.request, new.request))
+  local after = describe_with_place(new, host, reveals)
+  local part = differing_part(recorded and recorded.request, new.request)
+  local hides_difference = recorded and before == after and new.body and not is_same_body(recorded, new)
+  if hides_difference then part = differing_argument(recorded, new, host) end
+  return ("was %s, and now is %s%s"):format(before, after, part)
 end
 
 return entries

@@ -45,6 +45,7 @@ local journal = {}
 ---@field failed_after? integer  of a task: how many entries and sleeps it had made at that error
 ---@field failed_reads? integer  how many of those were SQL reads or finds, since 0.7.0
 ---@field has_diverged? true  that error is a divergence
+---@field contrast? phub.once.contrast  of that divergence, since 0.10.0
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
 ---@field retries_group? { first: integer, last_id: string }  since 0.7.0: the same for the failed ones of these calls
 ---@field rereads_at? integer  since 0.7.0: the next attempt forgets the trailing reads, if the journal still has this length

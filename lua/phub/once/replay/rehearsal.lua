@@ -25,7 +25,7 @@ local CAUSES = {
     "Keep the value in self, or use it only inside actor.step",
 }
 
---- Turns rehearsals on for this node.
+--- Turns rehearsals on for this node. They are for development and tests, so their reports show arguments.
 ---@param on_difference? fun(text: string, kind?: string)  by default, logs a warning
 function rehearsal.enable(on_difference)
   report = on_difference or function(text) core.log("warn", text) end
@@ -156,7 +156,7 @@ end
 function rehearsal.entry_difference(self, run, new)
   local number = #run.entries + 1
   local old = run.rehearses.entries[number]
-  local text = ("entry %d %s"):format(number, entries.contrast(old, new, self.host))
+  local text = ("entry %d %s"):format(number, entries.contrast(old, new, self.host, true))
   return { text = text, evidence = old and (old.body or "") .. (old.child or "") .. (old.name or "") }
 end
 
@@ -204,7 +204,8 @@ function rehearsal.perform(self, first, before, after, call)
   if not difference then return end
   local body = first.message.body --[[@as string]]
   report(DIFFERS:format(difference.place or self.host.place_of(self.state, core.once_unpack(body)), self.id,
-    (entries.text(body, self.host.describe_message)), difference.text, likely_cause(first, difference.evidence)))
+    (entries.text(body, self.host.describe_message, true)), difference.text,
+    likely_cause(first, difference.evidence)))
 end
 
 return rehearsal

@@ -29,6 +29,7 @@ function retries.mark_failure(self, run)
   head.failed_after = run.is_task and progress(run) or nil
   head.failed_reads = run.is_task and run.reads or nil
   head.has_diverged = run.divergence ~= nil or nil
+  head.contrast = run.contrast
 end
 
 --- Ends the suspension of a task, atomically with the next save. False if it has none.
@@ -42,6 +43,7 @@ function retries.recover(self)
   head.failed_after = nil
   head.failed_reads = nil
   head.has_diverged = nil
+  head.contrast = nil
   self:or_crash(self.put, self, instances.JOURNAL, head)
   self:log("info", "has passed the error that had suspended it")
   return true
