@@ -93,6 +93,18 @@ describe("the storage of a command", function()
     end
   end)
 
+  it("is refused with a password among the arguments of a program, and passed on without one", function()
+    local program = write("main.lua", "print(...) os.exit(0)")
+    for _, name in ipairs { "run", "serve" } do
+      local code, text = run({}, name, program, "--", "--db=postgres://app:" .. PASSWORD .. "@db/shop")
+      assert.equal(2, code, text)
+      assert.matches("read the URL from a variable", text)
+      assert.not_matches(PASSWORD, text)
+    end
+    local url = "postgresql://db:5432/shop?user=app@corp"
+    assert.same({ 0, url .. "\n" }, { run({}, "run", program, "--name", gateway.name() .. "@127.0.0.1", url) })
+  end)
+
   it("is refused if its variable is missing, empty or mistyped", function()
     local app = write("app.lua", APP)
     for expected, case in pairs {

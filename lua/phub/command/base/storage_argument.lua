@@ -11,6 +11,8 @@ local storage_argument = {}
 local DEFAULT = "PHUB_STORAGE"
 local HAS_PASSWORD = "other users can read a password on a command line. Put the URL into a variable and name that, " ..
   "as in env:DATABASE_URL, or move the password to PGPASSWORD"
+local IN_ARGUMENT = "an argument holds a database's password, which other users can read on a command line. Let the " ..
+  "program read the URL from a variable, or move the password to PGPASSWORD"
 local UNREADABLE = "libpq cannot read the connection string; special characters in a URL need percent-encoding"
 
 ---@param name string
@@ -56,6 +58,15 @@ function storage_argument.read_option(argument)
   if is_directory then problem = select(2, storage_path.resolve(place --[[@as string]])) end
   if problem then return nil, "--storage: " .. problem end
   return place
+end
+
+--- The arguments of a program are on the command line of each of its nodes, for as long as they run.
+---@param arguments string[]
+---@return string? problem
+function storage_argument.check_program(arguments)
+  for _, argument in ipairs(arguments) do
+    if core.storage_has_password(argument:match "postgresq?l?://.*" or "") then return IN_ARGUMENT end
+  end
 end
 
 return storage_argument

@@ -210,6 +210,8 @@ A node that fails is restarted, and all nodes exit when this command exits or is
   lacks_zone = lacks_zone,
   run = function(given, launcher)
     launcher = launcher or RUN
+    local exposure = given[2] and require "phub.command.base.storage_argument".check_program(given)
+    if exposure then return command.misused(exposure) end
     local count = math.tointeger(tonumber(given.n or 1))
     if not count or count < 1 or count > 1000 then return command.misused "-n: a number from 1 to 1000 expected" end
     if given[TIMEOUT] and (tonumber(given[TIMEOUT]) or 0) < 4 then
