@@ -304,13 +304,18 @@ describe("phub serve", function()
       folders.write(pages .. "/" .. name, text)
       table.insert(paths, name)
     end
+    for name, member in pairs { ["archive.tar"] = "archive", ["copy.tar"] = "copy.sqlite" } do
+      assert(os.execute(("tar -C '%s' -cf '%s/%s' %s"):format(pages, pages, name, member)))
+      table.insert(paths, name)
+    end
     local visitor = gateway.at(node.port)
     for _, path in ipairs(paths) do
       assert.equal("file", uv.fs_stat(pages .. "/" .. path).type)
       assert.equal(404, visitor:get("/" .. path), path)
     end
     folders.write(pages .. "/atlas.sqlite", database:sub(1, 68) .. "GPKG" .. database:sub(73))
-    assert.equal(200, (visitor:get "/atlas.sqlite"))
+    assert(os.execute(("tar -C '%s' -cf '%s/atlas.tar' atlas.sqlite"):format(pages, pages)))
+    for _, path in ipairs { "/atlas.sqlite", "/atlas.tar" } do assert.equal(200, visitor:get(path), path) end
   end)
 
   it("refuses a static folder that holds the program, a storage or a secret", function()

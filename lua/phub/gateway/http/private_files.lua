@@ -21,6 +21,7 @@ local DATA_SIGNATURES = {
   "^PGDMP", "^%-%-\r?\n%-%- PostgreSQL database ", -- a dump of the other storage
 }
 local SIGNATURE_BYTES = 72
+local TAR_BLOCK_BYTES, TAR_MAGIC_AT = 512, 258
 local KEYS = set_of "jks key keystore p12 p8 pem pfx ppk"
 local KEY_MARKERS = {
   "PRIVATE KEY-----", "PRIVATE KEY BLOCK-----", "PRIVATE KEY ----", "PuTTY-User-Key-File-", "AGE-SECRET-KEY-1",
@@ -76,11 +77,15 @@ local function has_private_key(head)
   return head:find('"kty"', 1, true) ~= nil and head:find '"[dk]"%s*:%s*"' ~= nil -- a JWK with a private part
 end
 
+--- Each member of a tar file begins with a block.
 ---@param head string
 ---@return boolean
 local function is_stored_data(head)
-  for _, signature in ipairs(DATA_SIGNATURES) do
-    if head:find(signature) then return true end
+  local is_tar = head:find("^ustar", TAR_MAGIC_AT)
+  for at = 1, is_tar and #head or 1, TAR_BLOCK_BYTES do
+    for _, signature in ipairs(DATA_SIGNATURES) do
+      if head:find(signature, at) then return true end
+    end
   end
   return false
 end
