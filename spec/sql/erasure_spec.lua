@@ -13,6 +13,20 @@ local ERASE = "actor.delete { erase = true }"
 
 local function keep(text) return ("db:once(function() return %q end) "):format(text) end
 
+-- On a node: it gets no answer to its next COMMIT, and notices that once MAY_GO_ON is set.
+local function miss_next_commit()
+  local driver = { pool = { lease = function() end }, settings = {} }
+  local sessions = getmetatable(require "phub.sql.session".new(driver))
+  local commit = sessions.commit
+  _G.MAY_GO_ON = false
+  function sessions.commit(...)
+    sessions.commit = commit
+    commit(...)
+    while not _G.MAY_GO_ON do require "phub.process".sleep(20) end
+    return nil, require "phub.core".error("noconnection", "lost")
+  end
+end
+
 for _, storage in ipairs { "directories", "PostgreSQL" } do
   describe("an erasure, with " .. storage, function()
     local postgres, cluster, node
@@ -68,17 +82,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
 
     it("spares an outcome that a new actor with the same id still awaits", function()
       call("bob", keep "bob: old" .. ERASE)
-      node:run(function() -- the node misses the answer to the COMMIT
-        local driver = { pool = { lease = function() end }, settings = {} }
-        local sessions = getmetatable(require "phub.sql.session".new(driver))
-        local commit = sessions.commit
-        function sessions.commit(...)
-          sessions.commit = commit
-          commit(...)
-          while not _G.MAY_GO_ON do require "phub.process".sleep(20) end
-          return nil, require "phub.core".error("noconnection", "lost")
-        end
-      end)
+      node:run(miss_next_commit)
       node:run(scripted.call,
         'self.got, self.err = db:once(function(tx) tx:query "insert into orders values (1)" return "new" end)',
         "bob", { cast = true })
@@ -91,13 +95,33 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
 
     if storage ~= "directories" then return end
 
+    it("in another cluster suspends a method that awaits the outcome, and never reports a failure to it", function()
+      local other <close> = testing.cluster { real = true, nodes = 1, timeout = MS, actors = "spec/sql/app.lua" }
+      other[1]:run(scripted.connect, postgres.url, { timeout = MS })
+      node:run(miss_next_commit)
+      node:run(scripted.call, [[
+        local function order(tx) tx:query "insert into orders values (2)" return "eve: order" end
+        repeat local _, has_ordered = pcall(db.once, db, order) until has_ordered]], "eve", { cast = true })
+      await_copies("eve: order", 1)
+      assert(other[1]:run(scripted.call, "self.n = 1", "eve"))
+      assert(other[1]:run(scripted.call, ERASE, "eve"))
+      await_copies("eve: order", 0)
+      node:run(function() _G.MAY_GO_ON = true end)
+      local function orders() return postgres:sql "select count(*) from orders where n = 2" end
+      eventually(function()
+        return orders() ~= "1" or node:run(scripted.why, "eve"):find "is unknown, because an erasure.*phub abandon"
+      end, MS)
+      assert.equal("1", orders())
+    end)
+
     it("finds the rows of the stored sample, and leaves those of 0.9.0", function()
       postgres:sql("truncate phub_sql.once;" .. folders.read "spec/samples/sql-outcomes/once.sql")
       assert.same({ 2, 1 }, { copies "sample: ", copies "without an owner" })
       local stored = postgres:sql "select encode(outcome, 'hex') from phub_sql.once order by began limit 1"
       local core = require "phub.core"
       local outcome = core.once_unpack(core.hex_decode(stored))
-      assert.same({ true, "not_found" }, { outcome.is_rolled_back, core.once_unpack(outcome.reply)[2].code })
+      assert.same({ error = outcome.error, is_erased = true }, outcome)
+      assert.matches("is unknown", outcome.error)
       call("sample", "self.n = 1")
       call("sample", ERASE)
       await_copies("sample: ", 0)

@@ -1,6 +1,7 @@
 -- Clears the outcomes that an erased actor and its tasks have left in phub_sql.once, in the databases of all pools.
 --
--- A row keeps its id, and gets a failure as its outcome. So a stalled node that resumes cannot commit that transaction again.
+-- A row keeps its id, and its outcome becomes unknown. So neither a stalled node that resumes, nor a method of a restored
+-- backup or of another cluster, can commit that transaction again.
 --
 -- An outcome stays while the callback that has made it may be replayed. That is one of a new actor with the same id, or a
 -- task that repeats the erasure when it ends. A journal is saved before its rows are committed, and is read here after

@@ -34,6 +34,8 @@ local IS_CONFLICT = { ["40001"] = true, ["40P01"] = true }
 local IS_LOCK_TIMEOUT = { ["57014"] = true, ["55P03"] = true }
 local EXPIRED = "the outcome of %s is unknown, because it is older than phub_sql.horizon, and its claim may have " ..
   "been pruned. Look for its rows in the database, and then use phub abandon"
+local ERASED = "the outcome of %s is unknown, because an erasure of an actor with this id has cleared it. " ..
+  "Look for its rows in the database, and then use phub abandon"
 local STALLED = "the function of the transaction keeps taking too long between two statements"
 local CUT_OFF = "the transaction was cut off %d times, and has written nothing: %s"
 
@@ -75,10 +77,11 @@ local function failed(err)
   return (returned(table.pack(nil, err), true))
 end
 
---- What an erasure stores instead of an outcome.
+--- What an erasure stores instead of an outcome. The transaction may have written, so this must not read as rolled back.
+--- 0.9.0 raises the error, and does not repeat the transaction either.
 ---@return string
 function transactions.erased_outcome()
-  return (assert(failed(core.error("not_found", "the outcome of this transaction was erased with its actor"))))
+  return once.pack({ error = ERASED:format "a transaction", is_erased = true }, "the error")
 end
 
 -- ---- Attempts
@@ -170,6 +173,15 @@ local function back_off(work, number, err)
   pause(work, 1 + core.once_random() % PAUSES:nth(number), err.message, is_ordinary)
 end
 
+---@param step phub.once.transaction
+---@param packed string
+---@return phub.once.outcome
+local function known_outcome(step, packed)
+  local outcome = assert(core.once_unpack(packed))
+  if outcome.is_erased then error(ERASED:format(step.name), 0) end
+  return outcome
+end
+
 --- Raises only if the outcome is unknown.
 ---@param driver phub.sql.driver
 ---@param step phub.once.transaction
@@ -184,7 +196,7 @@ function transactions.settle(driver, step, fn, isolation)
     number = number + 1
     local failure = work.failure
     local outcome, err = observe("once", step.name, attempt, work)
-    if outcome then return (assert(core.once_unpack(outcome))) end
+    if outcome then return known_outcome(step, outcome) end
     local has_just_failed = work.failure ~= failure
     if not has_just_failed then back_off(work, number, err) end
   end
