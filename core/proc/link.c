@@ -92,6 +92,19 @@ static void note_displacing(ph_proc *p) {
   t->last_displacing = (uint32_t)p->received;
 }
 
+void ph_displace(ph_proc *p, ph_bytes *reason) {
+  if (p->killed) return;
+  p->killed = ph_bytes_ref(reason);
+  p->displaced = true;
+  ph_ready(p);
+}
+
+static bool is_deferred_by_parent(ph_proc *p, ph_bytes *reason) {
+  const ph_parent *parent = p->parent;
+  if (p->killed || !parent || !parent->defers_displacement) return false;
+  return parent->defers_displacement(p->owner, reason);
+}
+
 int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, unsigned flags, void *mem) {
   ph_sys *s = to->sys;
   bool kill = flags & PH_EXIT_SENT, displaces = flags & PH_EXIT_DISPLACES;
@@ -107,7 +120,9 @@ int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, unsigned flags, 
     ph_free(s->env, mem);
     return 0;
   }
-  bool is_caught = to->exactly_once && !kill && s->interrupt && s->interrupt(to, from, reason);
+  bool is_caught = displaces && !kill && is_deferred_by_parent(to, reason);
+  if (!is_caught && to->exactly_once && !kill && s->interrupt)
+    is_caught = s->interrupt(to, from, reason);
   if (!to->killed && !is_caught) {
     to->killed = ph_bytes_ref(reason);
     to->displaced |= displaces;

@@ -177,6 +177,13 @@ static void judge_displacement(ph_child *c, const ph_bytes *reason, bool has_end
     c->proc->displaced = true;
 }
 
+/* ph__mail_ends answers the calls that need their child. */
+void ph__return_unread_calls(const ph_proc *p) {
+  for (const ph_msg *m = p->mailbox.head; m; m = m->next)
+    if (m->cls == PH_C_CALL && m->by_id && !m->needs)
+      ph_refuse(p->sys, m->ref, PH_ENOPROC, ph_reason_get(p->sys, PH_REASON_NOPROC));
+}
+
 bool ph__instance_exited(ph_child *c, const ph_bytes *reason) {
   ph__saved_exited(c);
   /* A plain process cannot be held until its move is over. A crash still refuses the state. */
@@ -184,6 +191,10 @@ bool ph__instance_exited(ph_child *c, const ph_bytes *reason) {
   if (has_finished_on_arrival && !PH_BROKEN(END_BEFORE_COMMIT)) ph__instance_runs(c);
   bool has_ended = has_ended_child(c, reason);
   judge_displacement(c, reason, has_ended);
+  if (is_dragged_along(c) && ph__may_save(c)) {
+    c->proc->served = true; /* waiting messages must not count this instance as a failed one */
+    ph__return_unread_calls(c->proc);
+  }
   enter(c, PH_INSTANCE_NONE);
   return has_ended;
 }

@@ -10,7 +10,11 @@
  * and the hub's exit signal follows at the mark, or when the timer PH_USE_CALLBACK fires.
  *
  * A server that hands its state over does so between two callbacks anyway. once.c has the rules for
- * exactly_once. */
+ * moves with exactly_once.
+ *
+ * The exit signal of a linked process that is only displaced waits for the mark too, also with
+ * exactly_once. The callback may be waiting for that very process, so this wait has a limit in
+ * every state of the child. */
 #include "hub/internal.h"
 
 enum { GRACE_MS = 3000 }; /* less than an overdue drain waits for its last moves */
@@ -108,14 +112,70 @@ void ph__last_callback_timeout(ph_hub *h, ph_child *c) {
   ph__child_signal(h, c);
 }
 
+/* ---- Signals of displaced processes */
+
+typedef struct ph_deferred_exit {
+  ph_timer limit;
+  ph_child *child;
+  ph_bytes *reason;
+} ph_deferred_exit;
+
+static void deferral_expires(ph_timer *t) {
+  const ph_deferred_exit *x = PH_CONTAINER(t, ph_deferred_exit, limit);
+  if (x->child->proc->killed) return;
+  ph__move_log(x->child, PH_LOG_WARN, "restarts from its last commit",
+               "a callback has not ended in time after the exit of a linked process");
+  ph_displace(x->child->proc, x->reason);
+}
+
+/* False: no memory. */
+static bool defer_exit(ph_hub *h, ph_child *c, ph_bytes *reason) {
+  ph_deferred_exit *x = ph_alloc(h->env, sizeof *x);
+  if (!x) return false;
+  ph_timer_init(&x->limit, deferral_expires);
+  if (ph_timer_start(&h->sys->timers, &x->limit, ph_due(h->env, h->cfg.shutdown_timeout / 2))) {
+    ph_free(h->env, x);
+    return false;
+  }
+  x->child = c;
+  x->reason = ph_bytes_ref(reason);
+  c->extra->instance.deferred_exit = x;
+  return true;
+}
+
+bool ph__last_callback_defers_exit(void *child, ph_bytes *reason) {
+  ph_child *c = child;
+  ph_hub *h = c->hub;
+  const ph_hub_host *host = &h->node->hub_host;
+  if (c->stage != PH_INSTANCE_RUNS || !ph__may_save(c) || !can_commit(h, c)) return false;
+  if (c->extra->instance.deferred_exit) return true;
+  /* The hub's own signal is due, after the work that the instance is still allowed to do. */
+  if (c->state == PH_CH_STOPPING) return defer_exit(h, c, reason);
+  if (wait_of(c) == PH_CALLBACK_ENDED) return false;
+  bool is_in_callback = host->is_in_callback && host->is_in_callback(c->proc);
+  return is_in_callback && mark(h, c) && defer_exit(h, c, reason);
+}
+
+void ph__last_callback_forget_exit(ph_child *c) {
+  ph_deferred_exit *x = c->extra->instance.deferred_exit;
+  if (!x) return;
+  ph_timer_stop(&c->hub->sys->timers, &x->limit);
+  ph_bytes_unref(c->hub->env, x->reason);
+  ph_free(c->hub->env, x);
+  c->extra->instance.deferred_exit = NULL;
+}
+
 /* ---- The mark */
 
 /* Other marks go to the end of the mailbox, so this one is the first that the server reads. */
 bool ph__last_callback_marked(ph_child *c) {
   if (wait_of(c) != PH_CALLBACK_AWAITED) return false;
   c->extra->instance.callback_wait = PH_CALLBACK_IGNORED;
+  const ph_deferred_exit *deferred = c->extra->instance.deferred_exit;
   if (ph__timer_use(c) == PH_USE_CALLBACK) {
     end_wait(c->hub, c);
+  } else if (deferred && c->state != PH_CH_STOPPING) {
+    ph_displace(c->proc, deferred->reason);
   } else if (c->state == PH_CH_RUNNING) {
     c->extra->instance.callback_wait = PH_CALLBACK_ENDED;
     ph_hold(c->proc, true);

@@ -324,16 +324,10 @@ void ph__once_runs(ph_hub *h, ph_child *c) {
   }
 }
 
-/* The callers repeat these calls, so a rollback fails no message but its own. */
-static void return_unread_calls(const ph_proc *p) {
-  for (const ph_msg *m = p->mailbox.head; m; m = m->next)
-    if (m->cls == PH_C_CALL && m->by_id && !m->needs)
-      ph_refuse(p->sys, m->ref, PH_ENOPROC, ph_reason_get(p->sys, PH_REASON_NOPROC));
-}
-
+/* A rollback fails no message but its own. */
 void ph__once_exited(const ph_child *c) {
   if (c->extra && c->extra->instance.rolls_back)
-    return_unread_calls(c->proc);
+    ph__return_unread_calls(c->proc);
   else if (activity_of(c) == PH_ACTIVITY_STEP && c->state == PH_CH_STOPPING)
     log_cut_step(c);
 }
