@@ -149,6 +149,33 @@ describe("a table in several places of a state", function()
     end))
   end)
 
+  it("stays on its node, and the log says why, if the list of its places is too large for a handover", function()
+    local cluster <close> = testing.cluster { nodes = 2, node = { max_message = 256 * 1024 }, setup = function()
+      local repeats = {}
+      function repeats.start() return phub.gen_server.start_link(repeats) end
+      function repeats.init() return {} end
+      function repeats.handle_call(state, count)
+        local shared = {}
+        for i = 1, count do state[i] = shared end
+        return #state
+      end
+      package.loaded.repeats = repeats
+      local swap = phub.strategy.migration.hot_swap { handover = true }
+      assert(phub.start_link { hub_id = "h", migration_strategy = swap })
+    end }
+    local spec = { id = "r", start = { "repeats", "start" } }
+    cluster[1]:run(function()
+      call(spec, 0)
+      fetch(spec)
+      call(spec, 250000)
+    end)
+    cluster[2]:run(function() phub.process.spawn(phub.migrate_child, "h", "r", phub.node.self()) end)
+    cluster:sleep(100)
+    assert.matches("list of shared tables: larger than max_message", cluster:log())
+    assert.equal(250000, cluster[2]:run(call, spec, 0))
+    assert.equal(cluster[1].name, cluster[2]:run(function() return phub.get_pid("h", "r").node end))
+  end)
+
   it("becomes two in an actor, with and without a crash", function()
     local cluster <close> = testing.cluster { nodes = 1 }
     assert.same({ false, false }, cluster[1]:run(function()
