@@ -55,7 +55,7 @@
   X(RESTARTING, 46, "restarting", "the child is being restarted")                                  \
   X(INUSE, 47, "address_in_use", "another program listens there")                                  \
   X(FILES, 48, "too_many_files", "the limit of open files is reached")                             \
-  X(CRYPTO, 49, "crypto", "OpenSSL cannot make an HMAC-SHA256")                                    \
+  X(CRYPTO, 49, "crypto", "OpenSSL cannot perform a cryptographic operation")                      \
   X(TLS, 50, "tls", "no encrypted connection: the log says why")                                   \
   X(INVIEW, 51, "in_view", "the node is still connected")                                          \
   X(NOMAPPING, 60, "missing_child_mapping", "the distribution strategy needs a child_mapping")     \

@@ -39,7 +39,7 @@ end)]]
     local name = server:line()
     local client = os_process.lua(code, { args = { "hmac-b" .. id, name }, env = { OPENSSL_CONF = config } })
     client:line()
-    assert.equal("nil\tcrypto\t" .. name .. ": OpenSSL cannot make an HMAC-SHA256", client:line())
+    assert.equal("nil\tcrypto\t" .. name .. ": OpenSSL cannot perform a cryptographic operation", client:line())
     client:expect_error("OpenSSL cannot make an HMAC%-SHA256, no connection: error:")
     assert.same({ code = 0 }, client:wait())
     server:kill()
