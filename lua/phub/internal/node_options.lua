@@ -27,7 +27,7 @@ local schema = require "phub.internal.schema"
 ---@field exit_when_replaced? boolean  end the program once another process has taken the name, default false
 ---@field shell? boolean  accept `phub shell`, which runs any code in this node; default false
 ---@field tls? phub.node.tls|false  certificates; false: clear text, also between hosts
----@field status? string|phub.node.status  "host:port": serves health, metrics and a page over HTTP
+---@field status? string|phub.node.status  "host:port": serves health checks and metrics over HTTP
 
 ---@class phub.node.tls
 ---@field cert string  file with this node's certificate (PEM), and intermediate ones
