@@ -5,10 +5,12 @@
 -- with a marker in that claim's place. A condition is lost if the marker arrives in it, and the real query lacks that
 -- condition and has no other one instead.
 --
--- These trials send nothing to actors: their calls get the results of the real run.
+-- These trials run with a claim that the user lacks, so their calls, HTTP requests and SQL reads are not performed.
+-- They get the results of the real run.
 local core = require "phub.core"
 local once = require "phub.once"
 local query = require "phub.find.query"
+local recording = require "phub.gateway.auth.recording"
 local sorted_keys = require "phub.internal.sorted_keys"
 
 local missing_claims = {}
@@ -20,17 +22,27 @@ local WRITTEN = {} -- stands for a table that the query has written itself. An e
 ---@return boolean
 local function is_probed(name) return type(name) == "string" or name == 1 end
 
--- The text survives `tonumber`, `lower` and `..`. The object stands for claims that hold others, at any depth.
+-- The text survives `tonumber`, `lower` and `..`. The object stands for claims that hold others.
 local TEXT_MARKER = "730519846271903"
-local OBJECT_MARKER = setmetatable({}, {
-  __index = function(self, name) return is_probed(name) and self or nil end,
-})
-local MARKERS = { TEXT_MARKER, OBJECT_MARKER }
+local OBJECT_DEPTH = 16 -- finite, so that a loop over nested claims such as `act` ends
+local object_markers = {} ---@type table<table, true>
+
+---@param depth integer
+---@return table
+local function new_object_marker(depth)
+  local inner = depth > 1 and new_object_marker(depth - 1) or nil
+  local marker = setmetatable({}, { __index = function(_, name) return is_probed(name) and inner or nil end })
+  object_markers[marker] = true
+  query.mark_claims { marker } -- if a program keeps it in a cache, it must not pass for a range without bounds
+  return marker
+end
+
+local MARKERS = { TEXT_MARKER, new_object_marker(OBJECT_DEPTH) }
 
 ---@param value any
 ---@return boolean
 local function has_marker(value)
-  if type(value) == "table" then return rawequal(value, OBJECT_MARKER) end
+  if type(value) == "table" then return object_markers[value] == true end
   return value ~= nil and tostring(value):find(TEXT_MARKER, 1, true) ~= nil
 end
 
@@ -83,13 +95,13 @@ local function observed(claims, path, on_absent)
   return setmetatable(copy, core.transparent { __index = read })
 end
 
----@param guard phub.actor.guard
+---@param context phub.once.context
 ---@param run fun(user: phub.gateway.user): any
 ---@param user phub.gateway.user
 ---@param on_absent fun(path: string): any
 ---@return any
-local function run_observed(guard, run, user, on_absent)
-  local _ <close> = once.enter { kind = "sender", guard = guard }
+local function run_observed(context, run, user, on_absent)
+  local _ <close> = once.enter(context)
   local claims = observed(user, "", on_absent)
   query.mark_claims(claims)
   return run(claims)
@@ -101,27 +113,17 @@ end
 ---@return any query
 ---@return string? claim  whose absence has removed a condition, as in "team.id"
 function missing_claims.run(run, user)
-  local outcomes = {} ---@type table<string, { result: any, err: phub.error? }>  by actor and method
-  local function record(send, def, spec, message, options)
-    local result, err = send(def, spec, message, options)
-    outcomes[spec.id .. " " .. message[1]] = { result = result, err = err }
-    return result, err
-  end
-  local function replay(_, _, spec, message)
-    local outcome = outcomes[spec.id .. " " .. message[1]]
-    if not outcome then return nil, core.error("not_found", "the list's real run has not made this call") end
-    return outcome.result, outcome.err
-  end
-
+  local outcomes = {} ---@type phub.gateway.outcomes
   local absent = {} ---@type table<string, true>
-  local wanted = run_observed(record, run, user, function(path) absent[path] = true end)
+  local wanted = run_observed(recording.record(outcomes), run, user, function(path) absent[path] = true end)
   if type(wanted) ~= "table" or next(absent) == nil then return wanted end
 
+  wanted = recording.copy(wanted) -- a trial may write its marker into the same tables
   local real = flatten(wanted.where)
   for _, claim in ipairs(sorted_keys(absent)) do
     for _, marker in ipairs(MARKERS) do
       local function substitute(path) return path == claim and marker or nil end
-      local ok, trial = pcall(run_observed, replay, run, user, substitute)
+      local ok, trial = pcall(run_observed, recording.replay(outcomes), run, user, substitute)
       if ok and type(trial) == "table" and has_lost_condition(real, flatten(trial.where)) then return wanted, claim end
     end
   end
