@@ -335,7 +335,7 @@ static bool put_value(writer *w, int idx, int depth) {
 /* Puts the key at `idx` before the path. A long path loses its end. */
 static void add_to_path(lua_State *L, int idx, char path[LPH_PATH]) {
   char step[LPH_STEP], rest[LPH_PATH];
-  lph_describe_step(L, idx, step);
+  lph_describe_step(L, idx, lph_json_quotes(L), step);
   memcpy(rest, path, sizeof rest);
   snprintf(path, LPH_PATH, "%s%.180s", step, rest);
 }
@@ -355,6 +355,7 @@ int lph_json_write(lph_ctx *ctx, lua_State *L, lph_json_writing *writing) {
   ph_buf_reset(w.out); /* frees a large one */
   if (w.err == PH_ENOMEM) return lph_raise(L, PH_ENOMEM, NULL);
   writing->path[0] = '\0';
+  if (writing->is_small_data) return w.err; /* its caller reports no error */
   for (int key = lua_gettop(L) - 1; key > root; key -= 2) add_to_path(L, key, writing->path);
   return w.err;
 }

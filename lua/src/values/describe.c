@@ -6,13 +6,26 @@
 
 enum { MAX_NAME = 32, MAX_NAME_WITH_DIGITS = 5, MAX_CAPITALS = 3, MAX_POSITION = 9999 };
 
-static const char shows_values_key = 0;
+static const char shows_values_key = 0, json_quoting_key = 0;
 
 bool lph_shows_values(lua_State *L) {
   if (!lua_checkstack(L, 1)) return false;
   bool is_set = lua_rawgetp(L, LUA_REGISTRYINDEX, &shows_values_key) != LUA_TNIL;
   lua_pop(L, 1);
   return is_set;
+}
+
+bool lph_json_quotes(lua_State *L) {
+  bool quotes = lph_shows_values(L);
+  if (!lph_is_journalled(lph_of(L))) return quotes;
+  luaL_checkstack(L, 2, NULL);
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &json_quoting_key) == LUA_TFUNCTION) {
+    lua_pushboolean(L, quotes);
+    lua_call(L, 1, 1);
+    quotes = lua_toboolean(L, -1);
+  }
+  lua_pop(L, 1);
+  return quotes;
 }
 
 void lph_describe(lua_State *L, int idx, char *out, size_t size) {
@@ -36,8 +49,8 @@ static bool looks_like_field(const char *name, size_t n) {
   return n <= MAX_NAME && capitals <= MAX_CAPITALS;
 }
 
-bool lph_is_public_name(lua_State *L, const char *name, size_t n) {
-  return lph_is_name(name, n) && (looks_like_field(name, n) || lph_shows_values(L));
+bool lph_is_public_name(const char *name, size_t n, bool reveals) {
+  return lph_is_name(name, n) && (looks_like_field(name, n) || reveals);
 }
 
 static bool looks_like_position(lua_State *L, int idx) {
@@ -46,11 +59,11 @@ static bool looks_like_position(lua_State *L, int idx) {
   return key >= 0 && key <= MAX_POSITION;
 }
 
-void lph_describe_step(lua_State *L, int idx, char out[LPH_STEP]) {
+void lph_describe_step(lua_State *L, int idx, bool reveals, char out[LPH_STEP]) {
   int type = lua_type(L, idx);
   size_t n = 0;
   const char *name = type == LUA_TSTRING ? lua_tolstring(L, idx, &n) : NULL;
-  if (name && lph_is_public_name(L, name, n)) {
+  if (name && lph_is_public_name(name, n, reveals)) {
     snprintf(out, LPH_STEP, ".%.64s", name);
     return;
   }
@@ -58,7 +71,7 @@ void lph_describe_step(lua_State *L, int idx, char out[LPH_STEP]) {
   bool is_data = type == LUA_TSTRING || type == LUA_TNUMBER;
   if (type == LUA_TTABLE)
     snprintf(key, sizeof key, "table");
-  else if (!is_data || looks_like_position(L, idx) || lph_shows_values(L))
+  else if (!is_data || looks_like_position(L, idx) || reveals)
     lph_show(L, idx, key, sizeof key);
   snprintf(out, LPH_STEP, "[%s]", key);
 }
@@ -76,7 +89,7 @@ static int core_describe(lua_State *L) {
 static int core_describe_key(lua_State *L) {
   char step[LPH_STEP];
   lua_settop(L, 1);
-  lph_describe_step(L, 1, step);
+  lph_describe_step(L, 1, lph_shows_values(L), step);
   lua_pushstring(L, step + (step[0] == '.'));
   return 1;
 }
@@ -88,8 +101,16 @@ static int core_show_values(lua_State *L) {
   return 0;
 }
 
+/* set_json_quoting(decide) */
+static int core_set_json_quoting(lua_State *L) {
+  lua_settop(L, 1);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &json_quoting_key);
+  return 0;
+}
+
 static const luaL_Reg functions[] = {{"describe", core_describe},
                                      {"describe_key", core_describe_key},
+                                     {"set_json_quoting", core_set_json_quoting},
                                      {"show_values", core_show_values},
                                      {NULL, NULL}};
 

@@ -10,15 +10,19 @@
 
 bool lph_shows_values(lua_State *L);
 
+/* The same for the errors of JSON, whose texts a replay must get again. Calls Lua in a callback
+ * with a journal: see lua/phub/once/replay/json_quoting.lua. */
+bool lph_json_quotes(lua_State *L);
+
 /* The value at idx, as in "a string". Allocates nothing. */
 void lph_describe(lua_State *L, int idx, char *out, size_t size);
 
 /* True if a key may be shown. A map's keys may be tokens or addresses, which rarely pass. */
-bool lph_is_public_name(lua_State *L, const char *name, size_t n);
+bool lph_is_public_name(const char *name, size_t n, bool reveals);
 
 /* The key at idx as a step of a path: ".name", "[3]" or "[...]". Allocates nothing. */
 enum { LPH_STEP = 72 };
-void lph_describe_step(lua_State *L, int idx, char out[LPH_STEP]);
+void lph_describe_step(lua_State *L, int idx, bool reveals, char out[LPH_STEP]);
 
 void lph_open_describe(lph_ctx *ctx, lua_State *L);
 

@@ -37,7 +37,7 @@ bool lph_is_name(const char *s, size_t n) {
 /* the key at idx as a step of the trail; the key is not converted in place */
 static void trail_key(lph_ctx *ctx, lua_State *L, int idx) {
   char step[LPH_STEP];
-  lph_describe_step(L, idx, step);
+  lph_describe_step(L, idx, lph_shows_values(L), step);
   trail_prepend(ctx, step);
 }
 
