@@ -201,6 +201,41 @@ static void a_restarted_node_has_a_new_list(void **state) {
   assert_true(has_joined_all());
 }
 
+static const char *silent_target(size_t i) {
+  return ph_node_silent_target(ph_rt_node(rts[A]), i);
+}
+
+static void a_target_is_silent_until_it_answers_and_while_it_is_lost(void **state) {
+  (void)state;
+  join(A, "all:7000");
+  assert_string_equal(silent_target(0), "all:7000");
+  assert_null(silent_target(1));
+  add_dns_name("all", (int[]){B, C}, 2);
+  boot(B, "secret");
+  assert_true(poll_for(LONG_MS));
+  assert_null(silent_target(0));
+  crash(B);
+  pass(LONG_MS);
+  assert_string_equal(silent_target(0), names[B]);
+  assert_true(has_joined_all());
+  boot(C, "secret");
+  for (uint64_t t = 0; t < LONG_MS && silent_target(0); t += POLL_MS) pass(POLL_MS);
+  assert_null(silent_target(0));
+}
+
+static void a_target_that_has_left_or_is_forgotten_is_not_silent(void **state) {
+  (void)state;
+  boot(B, "secret");
+  join(A, ph_rt_address(rts[B]));
+  assert_true(poll_for(LONG_MS));
+  join(A, names[C]);
+  assert_int_equal(ph_rt_leave(rts[B]), 0);
+  pass(LONG_MS);
+  assert_string_equal(silent_target(0), names[C]);
+  assert_int_equal(ph_node_forget(ph_rt_node(rts[A]), names[C], strlen(names[C])), 0);
+  assert_null(silent_target(0));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -214,6 +249,8 @@ int main(void) {
       TEST(a_refusal_is_no_answer),
       TEST(one_probe_is_outstanding_at_most),
       TEST(a_restarted_node_has_a_new_list),
+      TEST(a_target_is_silent_until_it_answers_and_while_it_is_lost),
+      TEST(a_target_that_has_left_or_is_forgotten_is_not_silent),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,8 @@
 #define IMPORTS  "core/hub/durable/test/test_imports"
 #define LOSSES   "core/hub/durable/test/test_losses"
 #define FORKS    "core/hub/durable/test/test_forks"
+#define MAJORITY "core/hub/durable/test/test_majority"
+#define SWITCH   "core/hub/durable/test/test_switch"
 #define SLEEP    "core/hub/durable/test/test_sleep"
 #define BUDGET   "core/hub/durable/test/test_budget"
 #define AHEAD    "core/hub/durable/test/test_ahead"
@@ -178,6 +180,32 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_LEAVE_VIEW] = TEST(ROSTER, a_leaving_replica_hands_over_once_a_silent_owner_is_down),
     [PH_BREAK_ENDED_CLAIM] = TEST(STOPS, a_node_that_was_paused_brings_back_no_stopped_child),
     [PH_BREAK_FOUND] = TEST(FOUNDING, an_empty_node_waits_for_the_nodes_that_it_is_to_join),
+    [PH_BREAK_DEFAULT_ROSTER] = TEST(MAJORITY, a_minority_commits_nothing),
+    [PH_BREAK_LAST_VOTER] = TEST(MAJORITY, the_last_member_goes_on_after_graceful_leaves),
+    [PH_BREAK_OWN_DENIALS] = TEST(MAJORITY, a_minority_runs_and_denies_plain_children),
+    [PH_BREAK_TWO_SAVERS] = TEST(MAJORITY, of_two_starts_the_one_that_has_saved_stays),
+    [PH_BREAK_MISSED_SAVE] =
+        TEST(MAJORITY, a_stop_by_a_minority_that_has_missed_the_first_save_is_reported),
+    [PH_BREAK_ROSTER_KEEPS_ENDS] =
+        TEST(MAJORITY, forgetting_a_node_during_a_partition_brings_no_stopped_child_back),
+    [PH_BREAK_SILENT_TARGETS] =
+        TEST(FOUNDING, a_node_that_restarts_while_it_is_cut_off_founds_no_cluster),
+    [PH_BREAK_LOST_MEMBERS] =
+        TEST(FOUNDING, of_a_partition_only_the_majority_founds_whatever_the_founding_size),
+    [PH_BREAK_KEEP_LOST] =
+        TEST(FOUNDING, of_a_partition_only_the_majority_founds_whatever_the_founding_size),
+    [PH_BREAK_FOUND_AGAIN] =
+        TEST(FOUNDING, a_minority_does_not_replace_a_founder_whose_roster_it_has_missed),
+    [PH_BREAK_OLD_ABSENT] = TEST(SWITCH, an_old_member_with_a_storage_counts_after_it_has_left),
+    [PH_BREAK_SWITCH_LOST] = TEST(SWITCH, the_switch_waits_for_a_lost_member_and_for_its_fork),
+    [PH_BREAK_SWITCH_AGREED] = TEST(SWITCH, the_switch_waits_while_any_member_misses_a_node),
+    [PH_BREAK_SWITCH_MERGES] = TEST(SWITCH, forked_directories_are_merged_before_the_switch),
+    [PH_BREAK_SWITCH_MAJORITY] = TEST(SWITCH, a_minority_never_switches),
+    [PH_BREAK_SWITCH_FORKS] =
+        TEST(SWITCH, a_fork_that_cannot_be_merged_is_reported_and_delays_the_switch_no_longer),
+    [PH_BREAK_SWITCH_MISSED] = TEST(SWITCH, a_node_that_has_missed_the_switch_reports_its_fork),
+    [PH_BREAK_SWITCH_MISSED_OLD] =
+        TEST(SWITCH, an_old_node_that_has_missed_the_switch_returns_as_a_new_member),
     [PH_BREAK_CLUSTER] = TEST(FOUNDING, two_established_clusters_refuse_each_other),
     [PH_BREAK_CHOICE] = TEST(FOUNDING, a_restarted_node_returns_to_its_own_of_two_clusters),
     [PH_BREAK_CLONE] = TEST(OPERATOR, a_copy_of_a_running_members_storage_is_marked),

@@ -26,6 +26,10 @@ enum {
 /* The same on nodes that pose as 0.9.0, until hs.releases_behind is reset. They have no roster. */
 #define SC_OLD_MODE "divergence in 0.9.0"
 
+/* One of each kind, for rules that hold under all. */
+enum { SC_WITHOUT_QUORUM = 1 /* from this one on */, SC_KINDS = 3 };
+extern const char *const sc_kinds[SC_KINDS];
+
 typedef enum sc_storage { SC_MEMORY, SC_INTERVAL, SC_ALWAYS } sc_storage;
 
 typedef struct sc {
@@ -46,6 +50,7 @@ void sc_free(sc *s);
  * gets any node as its second. */
 void sc_found(sc *s);
 void sc_crash(sc *s, const char *nodes);
+void sc_leave(sc *s, const char *nodes); /* gracefully, one after the other */
 void sc_restart(sc *s, const char *nodes);
 void sc_forget(sc *s, int at, const char *nodes);
 

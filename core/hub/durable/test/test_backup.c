@@ -259,9 +259,9 @@ static void the_snapshots_overlap_every_majority(void **state) {
 
 static void any_one_snapshot_may_be_left_out(void **state) {
   (void)state;
-  const char *strategies[] = {SC_TWO_OF_THREE, SC_OLD_MODE}, *read[] = {"12", "02", "01"};
-  for (int i = 0; i < 12; i++) {
-    sc *s = counting(3, strategies[i % 2], i < 6 ? SC_ALWAYS : SC_INTERVAL);
+  const char *read[] = {"12", "02", "01"};
+  for (int i = 0; i < 6 * SC_KINDS; i++) {
+    sc *s = counting(3, sc_kinds[i / 6], i % 2 ? SC_ALWAYS : SC_INTERVAL);
     int failing = i % 3;
     s->w->n[failing].disk.fails = PH_EDISKFULL;
     sc_count_to(s, 0, SAVED, SAVED + 2);
@@ -390,8 +390,8 @@ static void an_old_copy_does_not_count_beside_a_later_import(void **state) {
 
 static void restored_nodes_refuse_a_survivor(void **state) {
   (void)state;
-  for (int i = 0; i < 2; i++) {
-    sc *s = backed_up(i ? SC_OLD_MODE : SC_TWO_OF_THREE);
+  for (int i = 0; i < SC_KINDS; i++) {
+    sc *s = backed_up(sc_kinds[i]);
     restore(s, "01", IDENTITY);
     sc_restart(s, "201");
     assert_true(sc_call(s, 0, SC_READ, SC_SILENCE_MS) < 0);
@@ -483,48 +483,54 @@ static void empty_nodes_wait_for_the_founders(void **state) {
 
 static void a_single_founder_admits_empty_nodes(void **state) {
   (void)state;
-  sc *s = backed_up(SC_OLD_MODE);
-  restore(s, "2", IDENTITY);
-  for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
-  sc_restart(s, "012");
-  assert_all_read(s, SAVED);
-  sc_free(s);
+  for (int kind = SC_WITHOUT_QUORUM; kind < SC_KINDS; kind++) {
+    sc *s = backed_up(sc_kinds[kind]);
+    restore(s, "2", IDENTITY);
+    for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
+    sc_restart(s, "012");
+    assert_all_read(s, SAVED);
+    sc_free(s);
+  }
 }
 
 static void a_restored_cluster_refuses_the_original(void **state) {
   (void)state;
-  sc *s = backed_up(SC_OLD_MODE);
-  sc_restart(s, "012");
-  assert_all_read(s, SAVED + 1);
-  sc_crash(s, "2");
-  sc_partition(s, "01|2");
-  restore(s, "2", IDENTITY);
-  sc_restart(s, "2");
-  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
-  hs_ms(s->w, 2000);
-  sc_heal(s);
-  hs_ms(s->w, SC_SILENCE_MS);
-  assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
-  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED + 1);
-  sc_free(s);
+  for (int kind = SC_WITHOUT_QUORUM; kind < SC_KINDS; kind++) {
+    sc *s = backed_up(sc_kinds[kind]);
+    sc_restart(s, "012");
+    assert_all_read(s, SAVED + 1);
+    sc_crash(s, "2");
+    sc_partition(s, "01|2");
+    restore(s, "2", IDENTITY);
+    sc_restart(s, "2");
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+    hs_ms(s->w, 2000);
+    sc_heal(s);
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
+    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED + 1);
+    sc_free(s);
+  }
 }
 
 static void a_restore_into_running_nodes_refuses_a_survivor_too(void **state) {
   (void)state;
-  sc *s = backed_up(SC_OLD_MODE);
-  ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
-  for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
-  sc_restart(s, "01");
-  ph_hub_want_cluster(s->w->n[0].hub);
-  hs_ms(s->w, SC_SILENCE_MS);
-  for (int i = 0; i < 2; i++)
-    assert_int_equal(ph_hub_restore(s->w->n[i].hub, entries, IDENTITY, i == 0), 0);
-  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
-  sc_restart(s, "2");
-  hs_ms(s->w, SC_SILENCE_MS);
-  assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
-  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
-  sc_free(s);
+  for (int kind = SC_WITHOUT_QUORUM; kind < SC_KINDS; kind++) {
+    sc *s = backed_up(sc_kinds[kind]);
+    ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
+    for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
+    sc_restart(s, "01");
+    ph_hub_want_cluster(s->w->n[0].hub);
+    hs_ms(s->w, SC_SILENCE_MS);
+    for (int i = 0; i < 2; i++)
+      assert_int_equal(ph_hub_restore(s->w->n[i].hub, entries, IDENTITY, i == 0), 0);
+    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+    sc_restart(s, "2");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
+    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+    sc_free(s);
+  }
 }
 
 static bool has_founded(hs *w, void *arg) {
@@ -689,8 +695,8 @@ static void load(sc *s, const char *nodes) {
 
 static void marked_nodes_serve_nothing_until_all_have_loaded(void **state) {
   (void)state;
-  for (int i = 0; i < 2; i++) {
-    sc *s = marked(i ? SC_OLD_MODE : SC_TWO_OF_THREE, "012");
+  for (int i = 0; i < SC_KINDS; i++) {
+    sc *s = marked(sc_kinds[i], "012");
     load(s, "0");
     hs_ms(s->w, 100);
     sc_crash(s, "012");

@@ -51,8 +51,8 @@ static void cut_logs(sc *s, const char *nodes) {
 
 static void a_node_with_a_short_log_settles_no_claim(void **state) {
   (void)state;
-  for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
-    sc *s = with_a_counter(has_quorum ? SC_TWO_OF_THREE : SC_OLD_MODE, 0);
+  for (int kind = 0; kind < SC_KINDS; kind++) {
+    sc *s = with_a_counter(sc_kinds[kind], 0);
     remember_disks(s, "0");
     sc_count_to(s, 0, 3, 5);
     sc_crash(s, "01");
@@ -69,8 +69,8 @@ static void a_node_with_a_short_log_settles_no_claim(void **state) {
 
 static void a_cluster_of_short_logs_continues_and_reports_it(void **state) {
   (void)state;
-  for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
-    sc *s = with_a_counter(has_quorum ? SC_TWO_OF_THREE : SC_OLD_MODE, 0);
+  for (int kind = 0; kind < SC_KINDS; kind++) {
+    sc *s = with_a_counter(sc_kinds[kind], 0);
     remember_disks(s, "02");
     sc_count_to(s, 0, 3, 4);
     remember_disks(s, "1");
@@ -146,9 +146,9 @@ static size_t rows_on_disks(const sc *s) {
 
 static void a_damaged_copy_is_replaced_while_its_child_sleeps(void **state) {
   (void)state;
-  for (int i = 0; i < 4; i++) {
+  for (int i = 0; i < 2 * SC_KINDS; i++) {
     int node = i & 1;
-    sc *s = with_sleeping_rows(i & 2 ? SC_TWO_OF_THREE : SC_OLD_MODE);
+    sc *s = with_sleeping_rows(sc_kinds[i / 2]);
     ph_hub *h = s->w->n[node].hub;
     uint64_t id = h->durable.peers.self->status.id;
     lose_a_row(s, node);

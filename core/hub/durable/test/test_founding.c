@@ -3,6 +3,7 @@
 #include "scenario.h"
 
 enum { FOUNDING_TIMEOUT_MS = 10000 }; /* of hs_init */
+enum { LONG_PARTITION_MS = 660000 };
 
 static void increment_on_demand(sc *s, int node, hs_call *c) {
   *c = (hs_call){.s = s->w, .node = node, .id = s->id, .fn = "ok", .number = SC_INCREMENT};
@@ -101,6 +102,105 @@ static void a_cluster_founded_by_timeout_gives_way_and_keeps_its_state(void **st
 static void forget_join_lists(sc *s) {
   for (int node = 0; node < s->w->count; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
 }
+
+/* ---- No minority founds a cluster */
+
+static bool has_roster(sc *s, int node) {
+  return s->w->n[node].hub->durable.roster.number != 0;
+}
+
+static void want_cluster(sc *s, const char *nodes) {
+  for (; *nodes; nodes++) ph_hub_want_cluster(s->w->n[*nodes - '0'].hub);
+  hs_ms(s->w, 3 * FOUNDING_TIMEOUT_MS);
+}
+
+static void a_node_that_restarts_while_it_is_cut_off_founds_no_cluster(void **state) {
+  (void)state;
+  static const char *const strategies[] = {SC_DEFAULT, SC_ANY_SIDE, "static_quorum quorum_size=2",
+                                           "majority_quorum"};
+  for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
+    sc *s = sc_new(3, strategies[i], SC_MEMORY);
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 5);
+    sc_crash(s, "2");
+    sc_partition(s, "01|2");
+    sc_restart(s, "2");
+    want_cluster(s, "2");
+    assert_false(has_roster(s, 2));
+    sc_heal(s);
+    sc_await_view(s, "012");
+    sc_count_to(s, 2, 5, 6);
+    assert_int_equal(s->conflicts + s->errors, 0);
+    sc_free(s);
+  }
+}
+
+static void half_of_the_join_list_founds_only_if_the_operator_says_so(void **state) {
+  (void)state;
+  for (uint32_t size = 0; size <= 2; size++) {
+    sc *s = sc_apart(4, SC_DEFAULT, SC_MEMORY);
+    for (int i = 0; i < 2; i++) s->w->n[i].hub->cfg.founding_size = size;
+    sc_crash(s, "23");
+    sc_heal(s);
+    want_cluster(s, "0");
+    assert_int_equal(has_roster(s, 0), size == 1);
+    sc_forget(s, 0, "3");
+    want_cluster(s, "0");
+    assert_true(has_roster(s, 0));
+    sc_free(s);
+  }
+}
+
+/* The partition outlasts the time for which the majority counts its lost members. */
+static void of_a_partition_only_the_majority_founds_whatever_the_founding_size(void **state) {
+  (void)state;
+  for (uint32_t size = 0; size <= 2; size++) {
+    sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
+    sc_partition(s, "01|234");
+    hs_ms(s->w, LONG_PARTITION_MS);
+    for (int i = 0; i < 5; i++) s->w->n[i].hub->cfg.founding_size = size;
+    want_cluster(s, "02");
+    assert_false(has_roster(s, 0));
+    assert_true(has_roster(s, 2));
+    sc_heal(s);
+    sc_await_view(s, "01234");
+    sc_free(s);
+  }
+}
+
+static void crashes_that_are_far_apart_do_not_add_up(void **state) {
+  (void)state;
+  sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
+  forget_join_lists(s);
+  sc_crash(s, "34");
+  hs_ms(s->w, LONG_PARTITION_MS);
+  sc_crash(s, "2");
+  want_cluster(s, "0");
+  assert_true(has_roster(s, 0));
+  sc_free(s);
+}
+
+static bool node_2_knows_the_cluster(hs *w, void *arg) {
+  (void)arg;
+  return w->n[2].hub->durable.cluster.id != 0;
+}
+
+static void a_minority_does_not_replace_a_founder_whose_roster_it_has_missed(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
+  ph_hub_want_cluster(s->w->n[0].hub);
+  assert_true(hs_until(s->w, node_2_knows_the_cluster, NULL, SC_PATIENCE_MS));
+  sc_partition(s, "01|2");
+  want_cluster(s, "2");
+  assert_true(has_roster(s, 0));
+  assert_false(has_roster(s, 2));
+  sc_heal(s);
+  sc_await_view(s, "012");
+  sc_start(s, 2);
+  sc_free(s);
+}
+
+/* ---- Two clusters meet */
 
 static void two_established_clusters_refuse_each_other(void **state) {
   (void)state;
@@ -253,6 +353,11 @@ int main(void) {
       cmocka_unit_test(two_halves_that_are_both_quorums_found_no_clusters),
       cmocka_unit_test(an_empty_node_waits_for_the_nodes_that_it_is_to_join),
       cmocka_unit_test(a_cluster_founded_by_timeout_gives_way_and_keeps_its_state),
+      cmocka_unit_test(a_node_that_restarts_while_it_is_cut_off_founds_no_cluster),
+      cmocka_unit_test(half_of_the_join_list_founds_only_if_the_operator_says_so),
+      cmocka_unit_test(of_a_partition_only_the_majority_founds_whatever_the_founding_size),
+      cmocka_unit_test(crashes_that_are_far_apart_do_not_add_up),
+      cmocka_unit_test(a_minority_does_not_replace_a_founder_whose_roster_it_has_missed),
       cmocka_unit_test(two_established_clusters_refuse_each_other),
       cmocka_unit_test(two_new_clusters_merge_if_they_are_first_used_while_they_meet),
       cmocka_unit_test(a_cluster_with_a_quorum_and_writes_never_gives_way),

@@ -46,7 +46,8 @@ static void assert_nothing_is_lost(sc *s, int node) {
 
 static void disks_are_replaced_as_fast_as_readiness_allows(void **state) {
   (void)state;
-  static const char *const strategies[] = {SC_TWO_OF_THREE, MAJORITY_OF_THREE, SC_OLD_MODE};
+  static const char *const strategies[] = {SC_TWO_OF_THREE, MAJORITY_OF_THREE, SC_DEFAULT,
+                                           SC_OLD_MODE};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     sc *s = with_a_count(3, strategies[i]);
     hs_start_all(s->w, 0, FIRST_OTHER, OTHERS, "ok");
@@ -273,7 +274,7 @@ static void assert_only_the_clone_has_ended(sc *s) {
 
 static void a_copy_of_a_running_members_storage_is_marked(void **state) {
   (void)state;
-  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_OLD_MODE};
+  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_DEFAULT, SC_OLD_MODE};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     sc *s = with_a_clone(strategies[i]);
     uint32_t starts = s->w->starts[s->id];

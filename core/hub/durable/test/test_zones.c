@@ -98,6 +98,7 @@ static bool is_ready(world *w, int i) {
   return !ph_hub_partitioned(h) && ph_hub_readiness(h) == PH_READY && !ph_hub_single_copies(h);
 }
 
+/* quorum 0: the default strategy */
 static world *begin(const char *layout, size_t quorum, uint64_t seed) {
   char strategy[80];
   world *w = calloc(1, sizeof *w);
@@ -106,7 +107,7 @@ static world *begin(const char *layout, size_t quorum, uint64_t seed) {
   snprintf(w->layout, sizeof w->layout, "%s", layout);
   snprintf(strategy, sizeof strategy, "static_quorum quorum_size=%zu startup_confirm=true", quorum);
   hs_init_sized(s, seed, NODES, COUNTERS);
-  hs_strategy(s, PH_PARTITION_TOLERANCE, strategy);
+  if (quorum) hs_strategy(s, PH_PARTITION_TOLERANCE, strategy);
   s->hooks.message = on_message;
   s->hb_timeout = 2000;
   s->sleep_after = 1000;
@@ -242,7 +243,7 @@ static void absent_voters_stay_only_if_a_zone_would_gain_too_much(void **state) 
 static void no_zone_gets_a_majority_while_another_is_replaced(void **state) {
   (void)state;
   for (uint64_t seed = 1; seed <= 4; seed++) {
-    world *w = begin("aaabbcc", 4, seed);
+    world *w = begin("aaabbcc", seed % 2 ? 4 : 0, seed);
     for (int i = 5; i < 7; i++) {
       crash(w, i);
       hs_disk_wipe(&w->s->n[i].disk);
@@ -290,11 +291,11 @@ static void disturb(world *w) {
   LOAD_UNTIL(w, is_ready(w, node));
 }
 
-static void lose_a_zone(uint64_t seed) {
+static void lose_a_zone(uint64_t seed, bool has_quorum) {
   static const char *const layouts[] = {"abcabc", "aaabbcc", "abcabcab", "abcabcabc"};
   const char *layout = layouts[seed % 4];
   int nodes = (int)strlen(layout);
-  world *w = begin(layout, (size_t)nodes / 2 + 1, seed);
+  world *w = begin(layout, has_quorum ? (size_t)nodes / 2 + 1 : 0, seed);
   for (int i = 0; i < nodes; i++) w->s->n[i].disk.ms = (uint64_t)pick(w, 30);
   for (int n = pick(w, 4); n > 0; n--) disturb(w);
 
@@ -338,7 +339,8 @@ static void no_write_is_lost_with_a_zone_despite_slow_disks_and_deploys(void **s
   uint64_t count = variable("PHUB_ZONE_SEEDS", te_size(4, SEEDS)); /* one for each layout */
   for (uint64_t seed = first; seed < first + count; seed++) {
     print_message("seed %llu\n", (unsigned long long)seed);
-    lose_a_zone(seed);
+    lose_a_zone(seed, true);
+    lose_a_zone(seed, false);
   }
 }
 

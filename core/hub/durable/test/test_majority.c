@@ -1,0 +1,204 @@
+/* Under the default strategy saved states need a majority, and plain children do not. */
+#include "scenario.h"
+
+enum { MINUTE_MS = 60000, NO_WAITER = 0 /* the test polls */, SAVED = 5 };
+
+static void a_minority_commits_nothing(void **state) {
+  (void)state;
+  for (sc_storage storage = SC_MEMORY; storage <= SC_ALWAYS; storage++) {
+    sc *s = sc_new(3, SC_DEFAULT, storage);
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 2);
+    sc_partition(s, "0|12");
+    sc_await_view(s, "0");
+    assert_int_equal(sc_call(s, 0, SC_INCREMENT, SC_SILENCE_MS), SC_NO_ANSWER);
+    sc_count_to(s, 1, 2, 4);
+    assert_int_equal(sc_read(s, 0, SC_SILENCE_MS), SC_NO_ANSWER);
+    sc_heal(s);
+    sc_await_view(s, "012");
+    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 4);
+    assert_int_equal(s->conflicts + s->replicas_lost + s->errors, 0);
+    sc_free(s);
+  }
+}
+
+static void one_of_two_waits_until_the_crashed_one_is_forgotten(void **state) {
+  (void)state;
+  sc *s = sc_new(2, SC_DEFAULT, SC_ALWAYS);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  sc_crash(s, "0");
+  assert_int_equal(sc_read(s, 1, SC_SILENCE_MS), SC_NO_ANSWER);
+  assert_true(sc_awaits(s, 1, 0));
+  sc_forget(s, 1, "0");
+  sc_count_to(s, 1, 2, 3);
+  assert_int_equal(s->replicas_lost + s->majority_lost, 0);
+  sc_free(s);
+}
+
+static void the_last_member_goes_on_after_graceful_leaves(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 1);
+  sc_leave(s, "0");
+  sc_count_to(s, 2, 1, 2);
+  sc_leave(s, "1");
+  sc_count_to(s, 2, 2, 3);
+  sc_free(s);
+}
+
+/* ---- Plain children beside a roster */
+
+/* The counter is a plain child from now on. */
+static sc *with_a_roster(int nodes) {
+  sc *s = sc_new(nodes, SC_DEFAULT, SC_MEMORY);
+  sc_found(s);
+  s->w->durable = false;
+  return s;
+}
+
+static void a_minority_runs_and_denies_plain_children(void **state) {
+  (void)state;
+  hs_op stop;
+  sc *s = with_a_roster(3);
+  sc_partition(s, "0|12");
+  sc_await_view(s, "0");
+  assert_int_equal(sc_call(s, 0, SC_READ, 1000), PH_ENOCHILD);
+  assert_int_equal(hs_stop(s->w, 0, &stop, s->id, 1), 0);
+  hs_op_wait(s->w, &stop, 1000);
+  assert_int_equal(stop.err[0], PH_ENOTFOUND);
+  hs_op_end(&stop);
+  sc_start(s, 0);
+  assert_int_equal(s->w->live[0][s->id], 1);
+  hs_stop_all(s->w, 0, s->id, 1);
+  sc_free(s);
+}
+
+/* The instance of the counter on one of these nodes. */
+static ph_child *child_on(sc *s, const char *nodes) {
+  for (; *nodes; nodes++)
+    if (s->w->live[*nodes - '0'][s->id]) return hs_row(s->w, *nodes - '0', s->id)->child;
+  fail_msg("the counter does not run there");
+  return NULL;
+}
+
+/* As process.saved. 0: nothing was saved. */
+static int saved_value(sc *s, const char *nodes) {
+  ph_bytes *value = NULL;
+  int err = PH_EAGAIN;
+  for (int ms = 0; err == PH_EAGAIN && ms < SC_PATIENCE_MS; ms += 10) {
+    hs_ms(s->w, 10);
+    err = ph_child_saved(child_on(s, nodes), NO_WAITER, &value);
+  }
+  assert_int_equal(err, 0);
+  return value ? value->data[0] : 0;
+}
+
+static void save(sc *s, const char *nodes) {
+  assert_int_equal(saved_value(s, nodes), 0);
+  ph_child *c = child_on(s, nodes);
+  assert_int_equal(ph_child_save(c, NO_WAITER, &(uint8_t){SAVED}, 1), 0);
+  hs_ms(s->w, 1000);
+  assert_true(ph_hub_is_committed(c->proc));
+}
+
+static bool drop_pull(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+  ph_reader r;
+  uint32_t fields;
+  uint64_t type;
+  (void)ctx, (void)n, (void)peer;
+  ph_reader_init(&r, p, len);
+  return !ph_r_array(&r, &fields) && !ph_r_uint(&r, &type) && type == PH_H_PULL;
+}
+
+/* Node 0 is the arbiter, and gets the claims late. Either start may be the one that the registry
+ * prefers. */
+static void of_two_starts_the_one_that_has_saved_stays(void **state) {
+  (void)state;
+  for (int is_minority_younger = 0; is_minority_younger < 2; is_minority_younger++) {
+    sc *s = with_a_roster(3);
+    sc_crash(s, is_minority_younger ? "0" : "1"); /* a younger hub has higher numbers */
+    sc_restart(s, is_minority_younger ? "0" : "1");
+    hs_ms(s->w, SC_SILENCE_MS);
+    sc_partition(s, "0|12");
+    sc_await_view(s, "0");
+    sc_await_view(s, "12");
+    sc_start(s, 0);
+    sc_start(s, 1);
+    save(s, "12");
+    s->w->hooks.frame = drop_pull;
+    sc_heal(s);
+    hs_ms(s->w, 1000);
+    s->w->hooks.frame = NULL;
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(saved_value(s, "012"), SAVED);
+    assert_int_equal(s->conflicts, 0);
+    sc_free(s);
+  }
+}
+
+static void a_stop_by_a_minority_that_has_missed_the_first_save_is_reported(void **state) {
+  (void)state;
+  sc *s = with_a_roster(3);
+  sc_start(s, 0);
+  sc_partition(s, "0|12");
+  hs_ms(s->w, SC_SILENCE_MS);
+  hs_stop_all(s->w, 0, s->id, 1);
+  save(s, "12");
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->runs[s->id], 0);
+  assert_int_equal(s->conflicts, 1);
+  sc_free(s);
+}
+
+static void a_stop_that_commits_its_tombstone_reports_nothing(void **state) {
+  (void)state;
+  sc *s = with_a_roster(3);
+  sc_start(s, 0);
+  sc_partition(s, "0|12");
+  hs_ms(s->w, SC_SILENCE_MS);
+  save(s, "12");
+  hs_stop_all(s->w, 1, s->id, 1);
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->runs[s->id], 0);
+  assert_int_equal(s->conflicts + s->errors, 0);
+  sc_free(s);
+}
+
+/* Node 4 has asked for the start, and node 3 misses the stop. */
+static void forgetting_a_node_during_a_partition_brings_no_stopped_child_back(void **state) {
+  (void)state;
+  for (int is_durable = 0; is_durable < 2; is_durable++) {
+    sc *s = with_a_roster(5);
+    s->w->durable = is_durable;
+    sc_start(s, 4);
+    sc_partition(s, "0124|3");
+    sc_crash(s, "4");
+    sc_await_view(s, "012");
+    hs_stop_all(s->w, 0, s->id, 1);
+    sc_forget(s, 0, "4");
+    hs_ms(s->w, 3 * MINUTE_MS);
+    sc_heal(s);
+    sc_await_view(s, "0123");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(s->w->runs[s->id], 0);
+    sc_free(s);
+  }
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_minority_commits_nothing),
+      cmocka_unit_test(one_of_two_waits_until_the_crashed_one_is_forgotten),
+      cmocka_unit_test(the_last_member_goes_on_after_graceful_leaves),
+      cmocka_unit_test(a_minority_runs_and_denies_plain_children),
+      cmocka_unit_test(of_two_starts_the_one_that_has_saved_stays),
+      cmocka_unit_test(a_stop_by_a_minority_that_has_missed_the_first_save_is_reported),
+      cmocka_unit_test(a_stop_that_commits_its_tombstone_reports_nothing),
+      cmocka_unit_test(forgetting_a_node_during_a_partition_brings_no_stopped_child_back),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
