@@ -181,6 +181,8 @@
     "children wait after a graceful stop") \
   X(OWN_DENIALS, "every hub with a roster denies only with a majority", \
     "a request for a plain child times out") \
+  X(EXACT_STOPS, "without a quorum strategy, a stop succeeds if its start has ended somehow", \
+    "two stops of one child succeed") \
   X(TWO_SAVERS, "one of two starts ends before their claims are known", "a saved value is lost") \
   X(MISSED_SAVE, "a start that ends without a tombstone reports nothing", \
     "a saved value is lost silently") \

@@ -93,8 +93,9 @@ local function upgrade_apart(has_storage)
   upgrade(1, 2)
   eventually(function() return quorum(nodes[1]) == 2 end, WAIT_MS)
   assert(order(1, "last") == BOOKS)
-  c:stop()
+  c:leave()
   net:close()
+  c:stop()
   print("ok", "an upgrade during a partition, " .. (has_storage and "with" or "without") .. " a storage")
 end
 

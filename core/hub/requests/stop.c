@@ -131,7 +131,7 @@ static void ask(ph_hub *h, ph_req *q) {
     q->state == PH_STOP_CONFIRMING ? send(h, q) : bind_to_tag(h, q);
   else if (needs_tombstone && q->state != PH_STOP_CONFIRMING)
     bind_to(h, q, PH_STOP_BOUND, in->num);
-  else if (needs_tombstone && !ph__is_linearizable(h) && in->clock <= q->op->clock)
+  else if (needs_tombstone && !ph__has_exact_stops(h) && in->clock <= q->op->clock)
     bind_to(h, q, PH_STOP_SWEEPING, in->num);
   else
     send(h, q);
@@ -279,7 +279,7 @@ static void look_at_target(ph_hub *h, ph_req *q) {
   if (!ph__is_ended(h, q->target)) return;
   const ph_ended *e = ph__ended_find(q->row, q->target);
   bool is_unknown = !e || e->cause == PH_CAUSE_UNKNOWN;
-  if (is_unknown && ph__is_linearizable(h) && !q->op->undoes) return;
+  if (is_unknown && ph__has_exact_stops(h) && !q->op->undoes) return;
   bool has_stopped = q->state == PH_STOP_SWEEPING || is_unknown || e->cause == cause_of(q);
   ph__req_enter(q, has_stopped ? PH_STOP_CONFIRMING : PH_STOP_SEARCHING);
   ask(h, q);

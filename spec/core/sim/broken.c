@@ -183,6 +183,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_DEFAULT_ROSTER] = TEST(MAJORITY, a_minority_commits_nothing),
     [PH_BREAK_LAST_VOTER] = TEST(MAJORITY, the_last_member_goes_on_after_graceful_leaves),
     [PH_BREAK_OWN_DENIALS] = TEST(MAJORITY, a_minority_runs_and_denies_plain_children),
+    [PH_BREAK_EXACT_STOPS] =
+        TEST(MAJORITY, a_stop_that_has_missed_the_end_of_its_child_does_not_succeed),
     [PH_BREAK_TWO_SAVERS] = TEST(MAJORITY, of_two_starts_the_one_that_has_saved_stays),
     [PH_BREAK_MISSED_SAVE] =
         TEST(MAJORITY, a_stop_by_a_minority_that_has_missed_the_first_save_is_reported),

@@ -48,6 +48,36 @@ static void the_last_member_goes_on_after_graceful_leaves(void **state) {
   sc_free(s);
 }
 
+/* Node 2 learns that the start has ended, but not why: the others have forgotten the cause. */
+static void a_stop_that_has_missed_the_end_of_its_child_does_not_succeed(void **state) {
+  (void)state;
+  hs_op stop;
+  sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
+  sc_start(s, 0);
+  sc_partition(s, "01|2");
+  hs_stop_all(s->w, 0, s->id, 1);
+  hs_ms(s->w, 2 * MINUTE_MS);
+  assert_int_equal(hs_stop(s->w, 2, &stop, s->id, 1), 0);
+  sc_heal(s);
+  hs_op_wait(s->w, &stop, 2 * MINUTE_MS);
+  assert_int_equal(stop.stopped, 0);
+  hs_op_end(&stop);
+  sc_free(s);
+}
+
+/* The operator cannot forget a name that is in use. */
+static void a_member_that_returns_as_an_observer_is_not_awaited(void **state) {
+  (void)state;
+  sc *s = sc_new(2, SC_DEFAULT, SC_MEMORY);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  sc_crash(s, "1");
+  s->w->config.observes = true;
+  sc_restart(s, "1");
+  sc_count_to(s, 0, 2, 3);
+  sc_free(s);
+}
+
 /* ---- Plain children beside a roster */
 
 /* The counter is a plain child from now on. */
@@ -194,6 +224,8 @@ int main(void) {
       cmocka_unit_test(a_minority_commits_nothing),
       cmocka_unit_test(one_of_two_waits_until_the_crashed_one_is_forgotten),
       cmocka_unit_test(the_last_member_goes_on_after_graceful_leaves),
+      cmocka_unit_test(a_stop_that_has_missed_the_end_of_its_child_does_not_succeed),
+      cmocka_unit_test(a_member_that_returns_as_an_observer_is_not_awaited),
       cmocka_unit_test(a_minority_runs_and_denies_plain_children),
       cmocka_unit_test(of_two_starts_the_one_that_has_saved_stays),
       cmocka_unit_test(a_stop_by_a_minority_that_has_missed_the_first_save_is_reported),
