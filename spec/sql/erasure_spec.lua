@@ -114,6 +114,25 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       assert.equal("1", orders())
     end)
 
+    it("is not complete while the database accepts no writes", function()
+      local function clear()
+        return node:run(function() return require "phub.sql.erasure".clear("actors", { ["script:ida"] = true }) end)
+      end
+      local function set_read_only(value)
+        postgres:sql("alter system set default_transaction_read_only = " .. value)
+        postgres:sql "select pg_reload_conf()"
+        eventually(function() return postgres:sql "show default_transaction_read_only" == value end, MS)
+      end
+      assert.is_true(clear()) -- each pool now has a connection
+      call("ida", keep "ida: method")
+      set_read_only "on"
+      local is_complete = clear()
+      set_read_only "off"
+      assert.same({ false, 1 }, { is_complete, copies "ida: " })
+      eventually(clear, MS)
+      assert.equal(0, copies "ida: ")
+    end)
+
     it("finds the rows of the stored sample, and leaves those of 0.9.0", function()
       postgres:sql("truncate phub_sql.once;" .. folders.read "spec/samples/sql-outcomes/once.sql")
       assert.same({ 2, 1 }, { copies "sample: ", copies "without an owner" })

@@ -17,8 +17,9 @@ local transactions = require "phub.sql.transaction"
 local erasure = {}
 
 local READ_MS, PAGE_BYTES = 5000, 1 << 20
--- A missing table or schema, a role without rights, a replica: the pool cannot have written an outcome.
-local IS_UNUSED = { ["42P01"] = true, ["3F000"] = true, ["42501"] = true, ["25006"] = true }
+-- A missing table or schema, a role without rights: the pool cannot have written an outcome.
+local IS_UNUSED = { ["42P01"] = true, ["3F000"] = true, ["42501"] = true }
+local READ_ONLY = "25006" -- a replica will follow its primary, and a primary will accept writes again
 local FAILURE = "phub.sql: cannot yet clear the outcomes of erased actors in phub_sql.once: "
 
 local transaction_ids = once.transaction_ids()
@@ -84,9 +85,11 @@ local function clear_owner(driver, hub, owner)
     if not rows then return false, err end
     if not rows[1] then return is_complete end
     local ids, has_read_all = unneeded_ids(hub, owner, rows)
-    local replace = statements.new(claims.REPLACE, statements.array(ids), erased)
-    local count, problem = with_session(driver, function(session) return session:execute { replace } end)
-    if not count then return false, problem end
+    if ids[1] then -- a replica would refuse even an empty update
+      local replace = statements.new(claims.REPLACE, statements.array(ids), erased)
+      local count, problem = with_session(driver, function(session) return session:execute { replace } end)
+      if not count then return false, problem end
+    end
     is_complete = is_complete and has_read_all
     after = rows[#rows].id
   end
@@ -102,6 +105,7 @@ local function clear_database(driver, hub, owners)
   for owner in core.unordered_next, owners do
     local is_cleared, err = clear_owner(driver, hub, owner)
     if err and IS_UNUSED[err.sqlstate] then return true end
+    if err and err.sqlstate == READ_ONLY then return false end
     if err then
       core.log("warn", FAILURE .. tostring(err))
       return false
