@@ -1,5 +1,6 @@
 /* The entry points that concern several layers, or both backends. */
 #include "hub/internal.h"
+#include "hub/verify.h"
 
 static uint64_t earlier(uint64_t a, uint64_t b) {
   return a < b ? a : b;
@@ -138,4 +139,9 @@ void ph__durable_end(ph_hub *h) {
   ph__store_end(h);
   ph__peers_end(h);
   ph__scheduler_end(h);
+}
+
+void ph_hub_accept_losses(ph_hub *h) {
+  if (h->session) ph__audit_accept_losses(h);
+  ph__losses_accept(h);
 }

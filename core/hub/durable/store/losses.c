@@ -100,9 +100,8 @@ void ph__losses_add(ph_hub *h, ph_key child) {
   if (h->cfg.store) merge_loss(h, child, ph__next_counter(h));
 }
 
-void ph_hub_accept_losses(ph_hub *h) {
+void ph__losses_accept(ph_hub *h) {
   const ph_losses *all = &h->durable.losses;
-  if (h->session) ph__audit_accept_losses(h);
   merge_acceptance(h, all->unnamed);
   for (uint32_t i = all->count; i-- > 0;) { /* backwards, since each one leaves the list */
     if (i >= all->count) continue;

@@ -33,6 +33,7 @@ typedef struct ph_losses {
 
 void ph__losses_add(ph_hub *h, ph_key child); /* child.p NULL: any child may be affected */
 bool ph__has_had_losses(const ph_hub *h);     /* accepted or not */
+void ph__losses_accept(ph_hub *h);
 void ph__losses_end(ph_hub *h);
 
 /* The last fields of a status and of the company's record. Reading merges them, if they exist. */
