@@ -86,8 +86,8 @@ def develop():
 def deploy():
     """systemd does not run here, so this function starts the unit's command as the unit says."""
     unit = dict(re.findall(r"^(\w+)=(.*)", read("/lib/systemd/system/phub@.service").replace("%i", "board"), re.M))
-    service = """set -a; . {EnvironmentFile}; STATE_DIRECTORY=/var/lib/{StateDirectory}; cd {WorkingDirectory}
-        install -d -o {User} -m {StateDirectoryMode} $STATE_DIRECTORY
+    service = """set -a; {Environment}; . {EnvironmentFile}; cd {WorkingDirectory}
+        install -d -o {User} -m {StateDirectoryMode} /var/lib/{StateDirectory}
         exec setpriv --reuid={User} --regid={User} --clear-groups --no-new-privs {ExecStart}""".format(**unit)
     no_systemd = "systemctl() { :; }\n"
 

@@ -65,8 +65,6 @@ spec:
             - --join
             - house:7000
             - --cluster-size=3
-            - --storage
-            - $(STATE_DIRECTORY)/actors
             - --http
             - $(POD_IP):8080
             - --status
@@ -88,8 +86,8 @@ spec:
             # Lets you run `kubectl exec house-0 -- phub status`.
             - name: PHUB_NODE
               value: $(POD_IP):7000
-            - name: STATE_DIRECTORY
-              value: /var/lib/house
+            - name: PHUB_STORAGE
+              value: /var/lib/house/actors
           ports:
             - { name: cluster, containerPort: 7000 }
             - { name: status, containerPort: 7070 }

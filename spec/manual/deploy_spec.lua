@@ -40,6 +40,20 @@ after_each(function()
   folders.remove()
 end)
 
+describe("a deployment file", function()
+  it("has no --storage, which would override PHUB_STORAGE", function()
+    for _, path in ipairs { "rockspec/debian/phub@.service", "examples/deploy/house.service",
+      "examples/deploy/kubernetes.yaml" } do
+      assert.not_matches("--storage", folders.read(path), 1, true)
+    end
+  end)
+
+  it("of the package keeps the storage in the unit's state directory by default", function()
+    local unit = folders.read "rockspec/debian/phub@.service"
+    assert.equal("/var/lib/" .. unit:match "\nStateDirectory=(%S+)", unit:match "\nEnvironment=PHUB_STORAGE=(%S+)")
+  end)
+end)
+
 describe("examples/deploy/house.service", function()
   local text = folders.read "examples/deploy/house.service"
   local unit = {}
@@ -74,9 +88,12 @@ describe("examples/deploy/house.service", function()
       for word in unit.ExecStart:gsub("(%-%-[nlhz]%l+ %S-10%.0%.0%.)1", "%1" .. i):gmatch "%S+" do
         words[#words + 1] = word:gsub("127%.0%.0%.1:7070", "127.0.0.1:" .. ports[i + 1])
           :gsub("10%.0%.0%.", "127.0.0."):gsub(":7000$", ":" .. ports[1]):gsub(":8080$", ":" .. ports[5])
-          :gsub("%${STATE_DIRECTORY}", folders.new)
       end
-      start(words, { [unit.Environment:match "^[%u_]+"] = cookie, PHUB_GATEWAY_SECRET = gateway.SECRET })
+      local env = { PHUB_GATEWAY_SECRET = gateway.SECRET }
+      for name, value in text:gmatch "\nEnvironment=([%u_]+)=([^\n]*)" do
+        env[name] = value:gsub("^/etc/house/cookie$", cookie):gsub("^/var/lib/" .. unit.StateDirectory, folders.new)
+      end
+      start(words, env)
     end
     for i = 1, 3 do responds(200, "127.0.0.1:" .. ports[i + 1], "/ready") end
     assert.equal(1, (select(2, gateway.at(ports[5], gateway.SECRET):post "/counter/visits/next")))
@@ -109,7 +126,7 @@ describe("examples/deploy/kubernetes.yaml", function()
     assert.equal(set.volumeClaimTemplates[1].metadata.name, container.volumeMounts[1].name)
     local values = {}
     for _, variable in ipairs(container.env) do values[variable.name] = variable.value end
-    assert.equal(container.volumeMounts[1].mountPath, values.STATE_DIRECTORY)
+    assert.equal(container.volumeMounts[1].mountPath .. "/actors", values.PHUB_STORAGE)
   end)
 
   it("starts pods that are ready only together, and serve the counter", function()
@@ -131,7 +148,7 @@ describe("examples/deploy/kubernetes.yaml", function()
         env[variable.name] = not from and expand(variable.value)
           or from.fieldRef and assert(fields[from.fieldRef.fieldPath]) or gateway.SECRET .. from.secretKeyRef.key
       end
-      env.STATE_DIRECTORY = folders.new()
+      env.PHUB_STORAGE = folders.new() .. "/actors"
       for _, word in ipairs(container.command) do
         local port = expand(word):match("^" .. service.metadata.name .. ":(%d+)$")
         if port then
