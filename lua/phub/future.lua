@@ -6,6 +6,7 @@ local closing = require "phub.internal.closing"
 local core = require "phub.core"
 require "phub.internal.error"
 local program = require "phub.internal.program"
+local senders = require "phub.internal.senders"
 
 ---@class phub.future.object
 ---@field state? "resolved"|"rejected"
@@ -206,8 +207,10 @@ function Future:on_done(fn)
   if not callable.is(fn) then
     error(("bad argument #1 to 'on_done' (function expected, got %s)"):format(type(fn)), 2)
   end
+  local sender = senders.current() -- rather than that of the process which completes the future
   local function call(fut)
-    core.spawn(function() fn(outcome(fut)) end)
+    local pid = core.spawn(function() fn(outcome(fut)) end)
+    if pid then senders.assign(pid, sender) end
   end
   if self.state then call(self) else watch(self, call) end
 end

@@ -5,7 +5,7 @@ local testing = require "phub.testing"
 local APP = [[
   local phub = require "phub"
   local actor, gateway = phub.actor, phub.gateway
-  local Tickets = actor("tickets", { state = { last = 0 } })
+  local Tickets = actor("tickets", { state = { last = 0 }, public = { take = "" }, allow = function() return true end })
   function Tickets:take(how)
     if how == "slowly" then phub.process.sleep(3000) end
     if how == "in vain" then error "sold out" end
@@ -22,6 +22,28 @@ local APP = [[
   gateway.route("POST /take/all", function(request)
     local results, errors = actor.all { { Tickets("a", { key = key_of(request) }), "take" } }
     return reply(results[1], errors and errors[1])
+  end)
+  local function take(key) return Tickets("a", { key = key }):take() end
+  gateway.route("POST /take/async", function(request)
+    return reply(phub.future.async(take, key_of(request)):await())
+  end)
+  gateway.route("POST /take/spawned", function(request)
+    local done = phub.future.new()
+    phub.process.spawn_link(function()
+      phub.process.spawn(function() done:resolve(reply(take(key_of(request)))) end)
+    end)
+    return done:await()
+  end)
+  local opened, late = phub.future.new(), {}
+  gateway.route("POST /take/later", function(request)
+    local done = phub.future.new()
+    table.insert(late, done)
+    opened:on_done(function() done:resolve(reply(take(key_of(request))).json) end)
+    return { json = true }
+  end)
+  gateway.route("POST /open", function()
+    opened:resolve(true)
+    return { json = phub.future.all(late) }
   end)
   gateway.route("POST /link", function(request)
     return { json = gateway.token { sub = request.user.sub, exp = os.time() + 600 } }
@@ -48,7 +70,7 @@ describe("a route's idempotency key", function()
 
   it("is repeated only for the sender that has chosen it", function()
     local senders, count = { "ann", "bob", "backend", "stranger" }, 0
-    for _, path in ipairs { "/take", "/take/all" } do
+    for _, path in ipairs { "/take", "/take/all", "/take/async", "/take/spawned" } do
       for _, first in ipairs(senders) do
         count = count + 1
         assert.equal(count, take(first, "k" .. count, path))
@@ -56,6 +78,24 @@ describe("a route's idempotency key", function()
           assert.equal(second == first and count or "key_reused", take(second, "k" .. count, path, 2))
         end
       end
+    end
+  end)
+
+  it("keeps its owner after the request if the client has chosen it", function()
+    for _, user in ipairs { "ann", "bob", "ann" } do take(user, "k", "/take/later") end
+    assert.same({ 1, "key_reused", 1 }, take("eve", nil, "/open"))
+  end)
+
+  it("has no owner in a process that outlives the request, and may work for others", function()
+    for _, user in ipairs { "ann", "bob" } do take(user, nil, "/take/later?key=job1") end
+    assert.same({ 1, 1 }, take("eve", nil, "/open"))
+  end)
+
+  it("cannot repeat a call of a user or a backend from a spawned process", function()
+    for ticket, case in ipairs { { "ann", "user:3:ann:k" }, { "backend", "backend:k" } } do
+      assert.equal(ticket, take(case[1], "k", "/tickets/a/take"))
+      assert.equal("key_reused", take("bob", nil, "/take/async?key=" .. case[2]))
+      assert.equal(ticket, take(case[1], "k", "/tickets/a/take"))
     end
   end)
 

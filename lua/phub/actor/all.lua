@@ -144,9 +144,7 @@ end
 ---@param call phub.actor.checked_call
 ---@param context? phub.once.context  of the caller
 local function perform(call, context)
-  local _ <close> = context and once.enter {
-    kind = "sender", origin = context.origin, guard = context.guard, sender = context.sender,
-  }
+  local _ <close> = context and once.enter { kind = "sender", origin = context.origin, guard = context.guard }
   call.result, call.error = calls.send(call.def, call.spec, call.message, call.options)
 end
 

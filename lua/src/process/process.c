@@ -31,6 +31,34 @@ static int unspawn(lua_State *L, lph_proc *lp, int rc) {
   return lph_error(L, rc, NULL);
 }
 
+static const char heritages_key = 0, inherit_key = 0;
+
+/* set_inheritance(heritages, inherit): a process with a value in that table, under its pid, calls
+ * inherit(pid, value) for each process that it spawns. See lua/phub/internal/senders.lua. */
+static int set_inheritance(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TTABLE);
+  lua_settop(L, 2);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &inherit_key);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &heritages_key);
+  return 0;
+}
+
+/* False if memory has run out. [-0, +0] */
+static bool bequeath(lua_State *L, lph_ctx *ctx, ph_pid child) {
+  int top = lua_gettop(L), status = LUA_OK;
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &heritages_key) == LUA_TTABLE) {
+    lph_push_pid(L, lph_self(ctx));
+    if (lua_rawget(L, -2) != LUA_TNIL) {
+      lua_rawgetp(L, LUA_REGISTRYINDEX, &inherit_key);
+      lph_push_pid(L, child);
+      lua_pushvalue(L, -3);
+      status = lua_pcall(L, 2, 0, 0);
+    }
+  }
+  lua_settop(L, top);
+  return status == LUA_OK;
+}
+
 /* stack: fn, args... -> the process, or NULL with nil, err on the stack */
 static lph_proc *spawn(lua_State *L, lph_ctx *ctx) {
   lph_check_callable(L, 1);
@@ -47,8 +75,12 @@ static lph_proc *spawn(lua_State *L, lph_ctx *ctx) {
     }
   }
   lph_proc *lp = lph_spawn(ctx, L, n - 1);
-  if (!lp) lph_error(L, PH_ENOMEM, NULL);
-  if (!lp || !lph_must_hold(ctx) || lph_hold_process(ctx, lp) == 0) return lp;
+  if (!lp) {
+    lph_error(L, PH_ENOMEM, NULL);
+    return NULL;
+  }
+  bool has_inherited = bequeath(L, ctx, lp->p->pid);
+  if (has_inherited && (!lph_must_hold(ctx) || lph_hold_process(ctx, lp) == 0)) return lp;
   (void)unspawn(L, lp, PH_ENOMEM);
   return NULL;
 }
@@ -490,6 +522,7 @@ static const luaL_Reg functions[] = {{"spawn", process_spawn},
                                      {"spawn_unheld", spawn_unheld},
                                      {"spawn_link", process_spawn_link},
                                      {"spawn_monitor", process_spawn_monitor},
+                                     {"set_inheritance", set_inheritance},
                                      {"self", process_self},
                                      {"exit", process_exit},
                                      {"kill", process_kill},

@@ -11,6 +11,7 @@ local once = require "phub.once"
 local response = require "phub.gateway.http.response"
 local result = require "phub.gateway.route.result"
 local Sender = require "phub.gateway.route.sender"
+local senders = require "phub.internal.senders"
 local turns = require "phub.gateway.limits.turns"
 
 local handler = {}
@@ -151,10 +152,10 @@ local function run(route, request, path, timeout)
   local lease, given, reply = request.lease, request_for(route, request, path), nil
   local attempt = { lease = lease, pid = core.self(), writes = 0 }
   local origin = once.entered_origin()
-  local sender = Sender.new(request)
+  local sender <close> = Sender.new(request)
   local pid, ref = assert(core.spawn_monitor(function()
-    local context <close> = once.enter_origin("route", route.pattern, origin and origin.trace, new_guard(attempt))
-    context.sender = sender
+    local _ <close> = once.enter_origin("route", route.pattern, origin and origin.trace, new_guard(attempt))
+    senders.assign(core.self(), sender)
     reply = respond(route, given, attempt)
     if reply.status < 503 then admission.count_served(lease) end
   end))

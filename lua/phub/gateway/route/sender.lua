@@ -3,12 +3,13 @@
 -- A handler may take its keys from the request, and two clients may choose the same one. An actor stores the owner with
 -- the key, and refuses the key to any other owner. Separate keys for each user would be wrong: a key that the program
 -- shares on purpose, or that was stored without an owner, would run its call a second time.
-local once = require "phub.once"
+local senders = require "phub.internal.senders"
 
----@class phub.gateway.sender : phub.once.sender
+---@class phub.gateway.sender : phub.sender
 ---@field private sub? string
 ---@field private is_backend? boolean
 ---@field private sent_key? string  the header Idempotency-Key
+---@field private has_ended? true  the request has been answered
 local Sender = {}
 Sender.__index = Sender
 
@@ -21,20 +22,22 @@ function Sender.new(request)
   }, Sender)
 end
 
+function Sender:__close() self.has_ended = true end
+
 --- A handler may find its user in a cookie or a link. Outside a handler, this does nothing.
 ---@param sub string  of a valid token
 function Sender.note_verified(sub)
-  local context = once.context()
-  local self = context and context.sender --[[@as phub.gateway.sender?]]
-  if self and not self.sub then self.sub = sub end
+  local self = senders.current() --[[@as phub.gateway.sender?]]
+  if self and not self.sub and not self.has_ended then self.sub = sub end
 end
 
 --- Without a user, only a key that the client has chosen has an owner. So a webhook can share a key with a user's route.
+--- The same holds once the request has ended, since a process that outlives it may be a worker for all users.
 ---@param key string
 ---@return string?
 function Sender:owner_of(key)
-  if self.sub then return "user:" .. self.sub end
   local is_clients = self.sent_key and self.sent_key ~= "" and key:find(self.sent_key, 1, true)
+  if self.sub and (is_clients or not self.has_ended) then return "user:" .. self.sub end
   if not is_clients then return nil end
   return self.is_backend and "backend" or "stranger"
 end

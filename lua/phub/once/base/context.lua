@@ -6,13 +6,10 @@
 --   transaction the function of an SQL transaction, which must not act either
 --   view        the view of an actor, in a program that uses phub.sql
 --
--- Contexts nest. An inner one inherits the origin, the guard and the sender, unless it has its own.
+-- Contexts nest. An inner one inherits the origin and the guard, unless it has its own.
 local core = require "phub.core"
 
 local contexts = {}
-
----@class phub.once.sender  the party for which the process sends its calls
----@field owner_of fun(self: phub.once.sender, key: string): string?  nil: anybody may repeat this idempotency key
 
 --- Gets the kind of an HTTP request or an SQL read, and a function that performs it, followed by that function's arguments.
 ---@alias phub.once.requests fun(kind: string, perform: function, ...): any, phub.error?
@@ -22,7 +19,6 @@ local contexts = {}
 ---@field subject? table  the reader or the migration, as the layer above describes it
 ---@field origin? phub.once.origin
 ---@field guard? function  through which the layer above passes the messages of the process
----@field sender? phub.once.sender
 ---@field requests? phub.once.requests  not inherited
 ---@field package pid? phub.pid
 ---@field package outer? phub.once.context
@@ -42,7 +38,6 @@ function contexts.enter(context)
     context.outer = outer
     context.origin = context.origin or outer.origin
     context.guard = context.guard or outer.guard
-    context.sender = context.sender or outer.sender
   end
   context.pid = pid
   of_process[pid] = setmetatable(context, Context)

@@ -1,9 +1,9 @@
 -- Calls with an idempotency key, and late replies to them.
 local backoff = require "phub.internal.backoff"
-local contexts = require "phub.once.base.context"
 local core = require "phub.core"
 local origins = require "phub.once.base.origins"
 local schema = require "phub.internal.schema"
+local senders = require "phub.internal.senders"
 local values = require "phub.once.base.values"
 
 local caller = {}
@@ -65,12 +65,15 @@ local function resend(call, hub, target, envelope, began, err)
   return nil, late
 end
 
+-- Owns the keys of the gateway's own calls, whose names contain the user. A route's process must not repeat them.
+local GATEWAY = 0
+
 --- The owner of a key that the calling process sends. Only a hash is stored, because the name may be personal data.
 ---@param key string
 ---@return integer?
 local function owner_of(key)
-  local context = contexts.current()
-  local name = context and context.sender and context.sender:owner_of(key)
+  local sender = senders.current()
+  local name = sender and sender:owner_of(key)
   if not name then return nil end
   return (string.unpack("<i8", core.digest("sha256", string.pack("<s2", name) .. key)))
 end
@@ -90,7 +93,7 @@ function caller.call(call, hub, target, message, options)
   local envelope = values.envelope { op = "keyed", key = options.key, body = body, lifetime = options.key_lifetime,
     timeout = timeout < math.huge and timeout or RESEND_MS, ttl = options.ttl,
     origin = options.origin or origins.current() }
-  if not options.origin then envelope.owner = owner_of(options.key) end -- the gateway's own calls have separate keys
+  envelope.owner = options.origin and GATEWAY or owner_of(options.key)
   local answer, err = call(hub, target, envelope, timeout)
   if not answer then answer, err = resend(call, hub, target, envelope, began, err) end
   if not answer then return nil, err end

@@ -13,7 +13,7 @@ local inbox = {}
 ---@field outcome? phub.once.outcome  nil: the callback has returned `noreply`
 ---@field sender? { hub: string, id: string }  of a message from another child
 ---@field digest? integer  of a message with a key
----@field owner? integer  of a key, since 0.10.0: see phub.once.sender
+---@field owner? integer  of a key, since 0.10.0: see phub.sender
 ---@field expires? integer  of a key, by the child's clock
 
 ---@class phub.once.from  the `from` of a call that has a receipt; it can be saved in a state
