@@ -15,7 +15,8 @@ local ORDER = [[
   local books, count, what, timeout = require "spec.support.books", ...
   local futures, taken = {}, {}
   for i = 1, count do
-    futures[i] = phub.future.async(function() taken["b" .. i] = books.order("b" .. i, "durable", what, timeout) or nil end)
+    local id = "b" .. i
+    futures[i] = phub.future.async(function() taken[id] = books.order(id, "durable", what, timeout) or nil end)
   end
   for _, future in ipairs(futures) do future:await(math.huge) end
   return taken ]]

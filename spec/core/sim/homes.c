@@ -40,9 +40,19 @@ int sim_homes(const sim *s, const ph_row *r, const sim_num *x, int *out) {
   return n;
 }
 
+/* A guided child has no other place than its node, also while that is drained for being unsteady.
+ */
+static bool is_named_and_drained(const sim *s, const sim_num *x, int host) {
+  const ph_hub *h = host < 0 ? NULL : sim_hub(s, host);
+  for (int i = 0; h && i < SIM_COPIES_MOST && x->guided[i] >= 0; i++)
+    if (strcmp(s->w->n[x->guided[i]].name, s->w->n[host].name) == 0) return ph__drained(&h->self);
+  return false;
+}
+
 bool sim_belongs(const sim *s, const ph_row *r, const sim_num *x, int host) {
   int homes[SIM_COPIES_MOST], n = sim_homes(s, r, x, homes);
   if (s->balanced) return host_of(s, s->w->n[host].name, r->live->spec->function[0]) == host;
+  if (n == 0 && s->guided && x) return is_named_and_drained(s, x, host);
   while (n > 0 && homes[n - 1] != host) n--;
   return n > 0;
 }
