@@ -132,9 +132,11 @@ void sim_num_free(sim *s, sim_num *x) {
 
 /* doc/guarantees.md: once the loss of a majority has been reported, a stopped child may come back,
  * because its tombstone is gone. It needs a new start if some node remembers the end of the old
- * one. Without that report the new start stays unknown here, and fails the history. */
+ * one. Without that report the new start stays unknown here, and fails the history.
+ * The same happens to a child that was stopped by a node which has missed the switch to a roster.
+ */
 void sim_revived(sim *s, const hs_node *n, int id) {
-  if (!s->majority_lost || id >= SIM_IDS) return;
+  if (!(s->majority_lost || sim_mixes_releases(s)) || id >= SIM_IDS) return;
   const ph_reg *reg = row_of(n->hub, id)->reg;
   const sim_num *old = sim_num_of(s, n, id, reg->writer->handle->num);
   if (!old) return;
