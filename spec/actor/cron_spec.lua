@@ -18,6 +18,8 @@ local function check(expression, zone, from, wanted)
   assert.same(wanted, got)
 end
 
+local function quotes() return true end
+
 describe("the old name of a zone", function()
   it("needs no file, only a link in tzdata.zi", function()
     local folders, uv = require "spec.support.folders", require "luv"
@@ -34,7 +36,7 @@ describe("the old name of a zone", function()
       check("0 8 * * *", name, "2026-01-01 00:00", { "2026-01-01 02:30" })
     end
     for _, name in ipairs { "Ol", "Loop", "Lost" } do
-      assert.matches(('has no zone "%s"'):format(name), (select(2, cron.new("0 8 * * *", name))))
+      assert.matches(('has no zone "%s"'):format(name), (select(2, cron.new("0 8 * * *", name, quotes))))
     end
   end)
 end)
@@ -69,6 +71,16 @@ describe("a cron expression", function()
     check("45 1 * * *", "Australia/Lord_Howe", "2026-04-04 00:00", { "2026-04-04 14:45", "2026-04-05 15:15" })
     check("0 0 * * *", "America/Santiago", "2024-09-07 12:00", { "2024-09-08 04:00", "2024-09-09 03:00" })
     check("0 12 * * *", "Pacific/Apia", "2011-12-29 23:00", { "2011-12-30 10:00", "2011-12-30 22:00" })
+  end)
+
+  it("is quoted in a problem only on request", function()
+    for _, case in ipairs {
+      { "sesame * * * *", "UTC", "sesame" }, { "*/sesame * * * *", "UTC", "sesame" }, { "47-11 * * * *", "UTC", "47" },
+      { "47/11 * * * *", "UTC", "47" }, { "* * * * *", "Sesame", "Sesame" }, { "* * * * *", "open sesame", "sesame" },
+    } do
+      assert.not_matches(case[3], (select(2, cron.new(case[1], case[2]))))
+      assert.matches(case[3], (select(2, cron.new(case[1], case[2], quotes))))
+    end
   end)
 
   it("is refused with the name of its wrong field", function()

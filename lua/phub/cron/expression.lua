@@ -1,4 +1,6 @@
 -- Parses the five fields of crontab(5), and finds the local times that match. Local times are minutes since 1970.
+local schema = require "phub.internal.schema"
+
 local expression = {}
 
 ---@class phub.cron.expression
@@ -36,36 +38,41 @@ local function has(bits, number) return bits >> number & 1 == 1 end
 
 -- ---- Parsing. These functions return nil and the problem.
 
-local function parse_value(field, text)
+local function describe(text, quotes) return quotes() and ("%q"):format(text) or schema.describe(text) end
+
+local function parse_value(field, text, quotes)
   local value = text:find "^%d+$" and math.tointeger(tonumber(text)) or field.words and field.words[text]
   if value and value >= field.low and value <= field.high then return value end
-  return nil, ("%d to %d%s expected, got %q")
-    :format(field.low, field.high, field.words and " or a name of three letters" or "", text)
+  return nil, ("%d to %d%s expected, got %s")
+    :format(field.low, field.high, field.words and " or a name of three letters" or "", describe(text, quotes))
 end
 
-local function parse_range(field, text)
+local function parse_range(field, text, quotes)
   if text == "*" then return field.low, field.high end
   local from, to = text:match "^([^-]+)-([^-]+)$"
-  local first, first_problem = parse_value(field, from or text)
-  local last, last_problem = parse_value(field, to or text)
+  local first, first_problem = parse_value(field, from or text, quotes)
+  local last, last_problem = parse_value(field, to or text, quotes)
   if not (first and last) then return nil, first_problem or last_problem end
   if to == "sun" and first > 0 then last = 7 end
-  if first > last then return nil, ("the range %s runs backwards: write two ranges"):format(text) end
+  if first > last then
+    return nil, ("the range %sruns backwards: write two ranges"):format(quotes() and text .. " " or "")
+  end
   return first, last
 end
 
-local function parse_field(field, text)
+local function parse_field(field, text, quotes)
   local bits = 0
   for item in (text .. ","):gmatch "([^,]*)," do
     local range, step_text = item:match "^([^/]*)/(.*)$"
-    local first, last = parse_range(field, range or item)
+    local first, last = parse_range(field, range or item, quotes)
     if not first then return nil, last end
     local step = not range and 1 or step_text:find "^%d+$" and math.tointeger(tonumber(step_text))
     if not step or step < 1 or step > field.high + 1 then
-      return nil, ("a step of 1 to %d expected, got %q"):format(field.high + 1, step_text)
+      return nil, ("a step of 1 to %d expected, got %s"):format(field.high + 1, describe(step_text, quotes))
     end
     if range and not range:find "[*-]" then
-      return nil, ("a step needs a range: write %s-%d/%d"):format(range, field.high, step)
+      return nil, ("a step needs a range: write %s-%d/%s")
+        :format(quotes() and range or "FIRST", field.high, quotes() and step or "STEP")
     end
     for value = first, last, step do bits = bits | 1 << value end
   end
@@ -81,9 +88,10 @@ end
 
 --- The second result names the field that is wrong.
 ---@param text string
+---@param quotes fun(): boolean  whether a problem quotes the field
 ---@return phub.cron.expression?
 ---@return string  the text in lower case and with single spaces, or else the problem
-function expression.parse(text)
+function expression.parse(text, quotes)
   if #text > MAX_LENGTH then return nil, ("up to %d bytes expected"):format(MAX_LENGTH) end
   local words, parsed = {}, {}
   text = text:lower()
@@ -92,7 +100,7 @@ function expression.parse(text)
     return nil, ("five fields expected (minute, hour, day of month, month, day of week), got %d"):format(#words)
   end
   for i, field in ipairs(FIELDS) do
-    local bits, problem = parse_field(field, words[i])
+    local bits, problem = parse_field(field, words[i], quotes)
     if not bits then return nil, ("%s: %s"):format(field.name, problem) end
     parsed[field.key] = bits
   end

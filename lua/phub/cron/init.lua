@@ -1,4 +1,5 @@
 -- The due times of a cron expression in a time zone.
+local core = require "phub.core"
 local expression = require "phub.cron.expression"
 local zones = require "phub.cron.zones"
 
@@ -11,12 +12,14 @@ local cron = {}
 
 ---@param text string
 ---@param zone string
+---@param quotes? fun(): boolean  whether a problem quotes what is wrong, which may be a user's argument
 ---@return phub.cron.schedule?
 ---@return string? problem  begins with the wrong field
-function cron.new(text, zone)
-  local parsed, plain_text = expression.parse(text)
+function cron.new(text, zone, quotes)
+  quotes = quotes or core.errors_quote
+  local parsed, plain_text = expression.parse(text, quotes)
   if not parsed then return nil, "cron: " .. plain_text end
-  local offset_at, problem = zones.open(zone)
+  local offset_at, problem = zones.open(zone, quotes)
   if not offset_at then return nil, "zone: " .. problem end
   return { text = zone .. " " .. plain_text, expression = parsed, offset_at = offset_at }
 end

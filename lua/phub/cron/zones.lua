@@ -1,5 +1,6 @@
 -- Converts between UTC and the local time of a zone. Both are seconds since 1970.
 local core = require "phub.core"
+local schema = require "phub.internal.schema"
 
 local zones = {}
 
@@ -21,16 +22,22 @@ local SUCCESSORS = {
 local function is_portable(name) return name ~= "localtime" and name ~= "posixrules" and not name:find "^right/" end
 
 ---@param name string
+---@param quotes? fun(): boolean  whether a problem quotes the name
 ---@return phub.cron.zone?
 ---@return string? problem
-function zones.open(name)
+function zones.open(name, quotes)
+  quotes = quotes or core.errors_quote
   if opened[name] then return opened[name] end
   if #name > MAX_NAME or not name:find "^[A-Za-z][A-Za-z0-9/_+-]*$" or not is_portable(name) then
-    return nil, ('a name such as "Europe/Berlin" expected, got %s'):format(core.describe(name))
+    local got = quotes() and ("%q"):format(name:sub(1, MAX_NAME)) or schema.describe(name)
+    return nil, 'a name such as "Europe/Berlin" expected, got ' .. got
   end
   local zone, problem = core.zone_open(name)
   if not zone and SUCCESSORS[name] then zone = core.zone_open(SUCCESSORS[name]) end
-  if not zone then return nil, problem .. ': write a name such as "Europe/Berlin", with its capital letters' end
+  if not zone then
+    return nil, ('%s %s: write a name such as "Europe/Berlin", with its capital letters')
+      :format(problem, quotes() and ("%q"):format(name) or "of that name")
+  end
   opened[name] = function(time) return core.zone_offset(zone, time) end
   return opened[name]
 end

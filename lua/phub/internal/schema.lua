@@ -113,7 +113,8 @@ end
 ---@param value any
 ---@return string
 function schema.describe(value)
-  local text = core.describe(value)
+  if value == nil or core.errors_quote() then return schema.show(value) end
+  local text = "a " .. type(value)
   if text == "a string" then return value == "" and "an empty string" or ("a string of %d bytes"):format(#value) end
   if text ~= "a number" then return text end
   if value ~= value then return "NaN" end

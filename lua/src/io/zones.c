@@ -76,7 +76,7 @@ static int zone_open(lua_State *L) {
   ph_stdio_release();
   if (*zone) return 1;
   lua_pushnil(L);
-  lua_pushfstring(L, "%s (Debian package tzdata) has no zone \"%s\"", directory, name);
+  lua_pushfstring(L, "%s (Debian package tzdata) has no zone", directory);
   return 2;
 }
 

@@ -91,7 +91,7 @@ static bool add_step(decoder *d, const char *name, size_t index) {
   snprintf(rest, sizeof rest, "%s", d->path);
   if (!name)
     snprintf(d->path, LPH_PATH, "[%zu]%.180s", index, rest);
-  else if (lph_is_public_name(name, strlen(name), lph_json_quotes(d->L)))
+  else if (lph_is_public_name(name, strlen(name), lph_errors_quote(d->L)))
     snprintf(d->path, LPH_PATH, ".%.64s%.180s", name, rest);
   else
     snprintf(d->path, LPH_PATH, "[...]%.180s", rest);
@@ -206,7 +206,7 @@ static int decode(lua_State *L) {
     return push_value(&d, t->root, levels) ? 1 : fail(L, "invalid_json", describe_problem(&d));
   if (!e.text[0] || json_error_code(&e) == json_error_out_of_memory)
     return lph_raise(L, PH_ENOMEM, NULL);
-  if (!lph_json_quotes(L)) remove_token(e.text);
+  if (!lph_errors_quote(L)) remove_token(e.text);
   return fail(L, "invalid_json",
               lua_pushfstring(L, "line %d, column %d: %s", e.line, e.column, repair_utf8(e.text)));
 }

@@ -335,7 +335,7 @@ static bool put_value(writer *w, int idx, int depth) {
 /* Puts the key at `idx` before the path. A long path loses its end. */
 static void add_to_path(lua_State *L, int idx, char path[LPH_PATH]) {
   char step[LPH_STEP], rest[LPH_PATH];
-  lph_describe_step(L, idx, lph_json_quotes(L), step);
+  lph_describe_step(L, idx, lph_errors_quote(L), step);
   memcpy(rest, path, sizeof rest);
   snprintf(path, LPH_PATH, "%s%.180s", step, rest);
 }

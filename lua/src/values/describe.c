@@ -6,7 +6,7 @@
 
 enum { MAX_NAME = 32, MAX_NAME_WITH_DIGITS = 5, MAX_CAPITALS = 3, MAX_POSITION = 9999 };
 
-static const char shows_values_key = 0, json_quoting_key = 0;
+static const char shows_values_key = 0, error_quoting_key = 0;
 
 bool lph_shows_values(lua_State *L) {
   if (!lua_checkstack(L, 1)) return false;
@@ -15,11 +15,11 @@ bool lph_shows_values(lua_State *L) {
   return is_set;
 }
 
-bool lph_json_quotes(lua_State *L) {
+bool lph_errors_quote(lua_State *L) {
   bool quotes = lph_shows_values(L);
   if (!lph_is_journalled(lph_of(L))) return quotes;
   luaL_checkstack(L, 2, NULL);
-  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &json_quoting_key) == LUA_TFUNCTION) {
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &error_quoting_key) == LUA_TFUNCTION) {
     lua_pushboolean(L, quotes);
     lua_call(L, 1, 1);
     quotes = lua_toboolean(L, -1);
@@ -94,6 +94,12 @@ static int core_describe_key(lua_State *L) {
   return 1;
 }
 
+/* errors_quote() -> whether an error that a program may catch quotes the wrong value */
+static int core_errors_quote(lua_State *L) {
+  lua_pushboolean(L, lph_errors_quote(L));
+  return 1;
+}
+
 /* show_values(): for the rest of this node's life */
 static int core_show_values(lua_State *L) {
   lua_pushboolean(L, true);
@@ -101,18 +107,17 @@ static int core_show_values(lua_State *L) {
   return 0;
 }
 
-/* set_json_quoting(decide) */
-static int core_set_json_quoting(lua_State *L) {
+/* set_error_quoting(decide) */
+static int core_set_error_quoting(lua_State *L) {
   lua_settop(L, 1);
-  lua_rawsetp(L, LUA_REGISTRYINDEX, &json_quoting_key);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &error_quoting_key);
   return 0;
 }
 
-static const luaL_Reg functions[] = {{"describe", core_describe},
-                                     {"describe_key", core_describe_key},
-                                     {"set_json_quoting", core_set_json_quoting},
-                                     {"show_values", core_show_values},
-                                     {NULL, NULL}};
+static const luaL_Reg functions[] = {
+    {"describe", core_describe},         {"describe_key", core_describe_key},
+    {"errors_quote", core_errors_quote}, {"set_error_quoting", core_set_error_quoting},
+    {"show_values", core_show_values},   {NULL, NULL}};
 
 void lph_open_describe(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);

@@ -10,9 +10,9 @@
 
 bool lph_shows_values(lua_State *L);
 
-/* The same for the errors of JSON, whose texts a replay must get again. Calls Lua in a callback
- * with a journal: see lua/phub/once/replay/json_quoting.lua. */
-bool lph_json_quotes(lua_State *L);
+/* The same for errors whose texts a replay must get again. Calls Lua in a callback
+ * with a journal: see lua/phub/once/replay/error_quoting.lua. */
+bool lph_errors_quote(lua_State *L);
 
 /* The value at idx, as in "a string". Allocates nothing. */
 void lph_describe(lua_State *L, int idx, char *out, size_t size);

@@ -94,7 +94,7 @@ function names.check_schedule(def, note)
   if not text then return nil end
   if schedule_problems[text] == nil then
     local zone, fields = text:match "^(%S+) (.*)$"
-    schedule_problems[text] = select(2, require "phub.cron".new(fields, zone)) or false
+    schedule_problems[text] = select(2, require "phub.cron".new(fields, zone, function() return true end)) or false
   end
   if not schedule_problems[text] then return nil end
   return {

@@ -1,4 +1,4 @@
--- Decides whether the JSON errors of a run quote tokens and keys, for lua/src/values/describe.c, which asks at each error.
+-- Decides whether the errors of a run quote wrong values, for lua/src/values/describe.c, which asks at each error.
 --
 -- Those of 0.9.0 do. A run may pass such a text to a call or a request, so it keeps the form that it has seen first.
 -- The decision is a note on the run's message, so a replay finds it.
@@ -7,11 +7,11 @@ local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local release = require "phub.internal.release"
 
-local json_quoting = {}
+local error_quoting = {}
 
 ---@param shows_values boolean  the node runs with --dev
 ---@return boolean
-function json_quoting.current(shows_values)
+function error_quoting.current(shows_values)
   local self = core.once_instance(core.self())
   local run = self and self.run
   if not run or run.phase == "stepping" then return shows_values end
@@ -19,7 +19,7 @@ function json_quoting.current(shows_values)
     local meets_0_9 = journal.is_retracing(self, run) or release.has_members_before(self.hub, release.V0_10)
     return (shows_values or meets_0_9) and "quoted" or "plain"
   end
-  return notes.of_message(self, run, "json_errors", decide) == "quoted"
+  return notes.of_message(self, run, "errors", decide) == "quoted"
 end
 
-return json_quoting
+return error_quoting

@@ -1,4 +1,4 @@
--- A task may pass the text of a JSON error on, and its replay has to get the same text.
+-- A task may pass the text of an error on, and its replay has to get the same text.
 local deployed_task = require "spec.support.deployed_task"
 
 local BODY = [[
@@ -6,22 +6,26 @@ local BODY = [[
   send(select(2, json.decode '{"a" sesame}').message)
   send(select(2, json.decode('{"sesame4711":[null]}', { null = false })).message)
   send(select(2, json.encode { ["open sesame"] = print }).message)
+  send(select(2, pcall(Job, "j", { timeout = "sesame" })))
+  send(select(2, pcall(require "phub.crypto".random, "sesame")))
+  send(select(2, require "phub.cron".new("sesame * * * *", "UTC")))
+  send(select(2, require "phub.cron".new("@daily", "Open/sesame")))
   sleep(10 * MINUTE)
   send "end"
 ]]
 
--- The decoder and the encoder of 0.9.0 quote, and note nothing.
-local AS_0_9 = 'require "phub.core".show_values() require "phub.core".set_json_quoting(nil)'
+-- The errors of 0.9.0 quote, and note nothing.
+local AS_0_9 = 'require "phub.core".show_values() require "phub.core".set_error_quoting(nil)'
 local DEV = 'require "phub.core".show_values()'
 local BESIDE_0_9 = 'require "phub.internal.release".has_members_before = function() return true end'
 
 local function quotes(text) return select(2, text:gsub("sesame", "")) end
 
-describe("the text of a JSON error", function()
+describe("the text of an error", function()
   for name, case in pairs {
     ["has no data, also in a replay"] = { quotes = 0 },
-    ["stays as it was in a run that 0.9.0 has begun"] = { first = AS_0_9, quotes = 3 },
-    ["is that of 0.9.0 while a node of that release may replay the run"] = { first = BESIDE_0_9, quotes = 3 },
+    ["stays as it was in a run that 0.9.0 has begun"] = { first = AS_0_9, quotes = 7 },
+    ["is that of 0.9.0 while a node of that release may replay the run"] = { first = BESIDE_0_9, quotes = 7 },
     ["stays without data in a replay with --dev"] = { second = DEV, quotes = 0 },
   } do
     it(name, function()
