@@ -10,6 +10,7 @@ local simulated_command = require "spec.support.simulated_command"
 local sorted_keys = require "phub.internal.sorted_keys"
 local testing = require "phub.testing"
 local trace_settings = require "phub.trace.settings"
+local websocket = require "spec.support.websocket"
 
 local APP = "spec/support/confided.lua"
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 12
@@ -19,6 +20,11 @@ local COLLECTOR = "http://collector.test/v1/traces"
 local function pick(list) return list[math.random(#list)] end
 
 local function has(text, part) return text:find(part, 1, true) ~= nil end
+
+local function assert_absent(marker, text, where)
+  local at = text:find(marker, 1, true)
+  assert(not at, at and ("the marker is in the %s: %s"):format(where, text:sub(math.max(at - 200, 1), at + 50)))
+end
 
 local Scene = {}
 Scene.__index = Scene
@@ -65,7 +71,7 @@ end
 -- Sends the marker in the token, the headers and the query. What another user would get is searched too.
 function Scene:request(request, is_for_others)
   local word = self.word
-  request.user = { sub = "ann", email = word }
+  request.user = request.user or { sub = "ann", email = word }
   request.headers = { Cookie = "session=" .. word, ["User-Agent"] = word, Referer = "https://site.test/?" .. word,
     ["X-Api-Key"] = word, ["Idempotency-Key"] = request.json and word .. self:new_name() or nil }
   local response = self:node():request(request)
@@ -167,6 +173,34 @@ function steps.subscriber(scene)
   scene:node():run(function() package.loaded.confided_server.listen(how, secret) end)
 end
 
+function steps.supervisor(scene)
+  local how, secret = scene:mistake(mistakes.ANYWHERE), scene:secret()
+  scene:node():run(function() package.loaded.confided_server.supervise(how, secret) end)
+end
+
+function steps.hook(scene)
+  local id, how, secret = scene:new_name(), scene:mistake(mistakes.ANYWHERE), scene:secret()
+  scene.cluster[1]:run(function() package.loaded.confided_server.hook(id, how, secret) end)
+end
+
+function steps.failing_allow(scene)
+  local user = { sub = "ann", how = pick(sorted_keys(mistakes.ANYWHERE)), secret = scene:secret() }
+  local path = ("/%s/%s/echo"):format(pick { "gate", "door" }, scene:new_name())
+  local status = scene:request({ path = path, user = user, json = { secret = scene:secret() } }, true).status
+  assert(status == 403 or status == 503, status)
+end
+
+function steps.list(scene)
+  local user = { sub = "ann", how = pick(sorted_keys(mistakes.ANYWHERE)), secret = scene:secret() }
+  local path = pick { "/_list/gate/all", "/_list/gate/by?text=%s", "/_list/gate/by?text=a&after=%s" }
+  assert.is_true(scene:request({ path = path:format(scene.word), user = user }, true).status >= 400)
+end
+
+function steps.find(scene)
+  local query = { [pick { "where", "order", "select", "after", "limit" }] = scene:secret() }
+  scene:node():request { path = "/_find/vault", backend = true, json = query }
+end
+
 -- The commands have the cookie, so they show what the log must not.
 function steps.abandon(scene)
   local name, method = scene:new_name(), pick { "diverge", "cast_in_vain" }
@@ -188,10 +222,7 @@ function Scene:check()
   for i, node in ipairs(self.cluster) do metrics[i] = node:run(function() return prometheus.text() end) end
   local outputs = { log = log, metrics = table.concat(metrics), spans = table.concat(self.spans, "\n"),
     responses = table.concat(self.seen) }
-  for where, text in pairs(outputs) do
-    local at = text:find(self.marker, 1, true)
-    assert(not at, at and ("the marker is in the %s: %s"):format(where, text:sub(math.max(at - 200, 1), at + 50)))
-  end
+  for where, text in pairs(outputs) do assert_absent(self.marker, text, where) end
   for _, inner in ipairs { "internal_prices", "down.test" } do assert.is_false(has(outputs.responses, inner), inner) end
   for _, text in ipairs(self.expected) do assert(has(log, text), "the log lacks " .. text) end
   assert.matches("phub.actor.id", outputs.spans)
@@ -206,6 +237,41 @@ describe("a secret", function()
       for _ = 1, STEPS do steps[pick(sorted_keys(steps))](scene) end
       scene:check()
     end, require "spec.support.seed")
+  end)
+
+  -- Simulated nodes have no sockets.
+  it("reaches no log or metric from a WebSocket", function()
+    local node, markers = gateway.serve(APP, { secret = gateway.SECRET }), {}
+    testing.seeds(SEEDS, function()
+      local marker = math.random(100000000000, 999999999999)
+      local scene = setmetatable({ marker = marker, word = "k" .. marker, count = #markers * 10 }, Scene)
+      table.insert(markers, tostring(marker))
+      local word, how = scene.word, pick(sorted_keys(mistakes.ANYWHERE))
+      local client = websocket.open(node, "ann", nil, { how = how, secret = scene:secret() })
+      local function try(method)
+        return { call = ("vault/%s/%s"):format(scene:new_name(), method), key = word,
+          args = { how = how, secret = scene:secret() } }
+      end
+      client:send(try "try", { call = "vault/v/" .. word }, { call = "vault/v/try", args = scene:secret() },
+        { watch = pick { "gate/g", "door/d", ("vault/v/peek?how=%s&secret=%%22%s%%22"):format(how, word) } },
+        { [word] = scene:secret() })
+      client:write(websocket.frame(1, ('{"call" "%s"}'):format(word)))
+      for id, message in ipairs { try "try", try "peek", { call = "gate/g/echo", args = { secret = word } } } do
+        message.id = id
+        client:send(message)
+        local answer
+        repeat answer = client:next() until answer.id == id
+        assert.is_true(answer.status >= 400)
+      end
+      client:send { token = word }
+      client:close()
+    end, require "spec.support.seed")
+    local metrics = node:metrics()
+    node.process:signal "term"
+    node.process:wait(gateway.MS)
+    local text = metrics .. node.process.errors
+    assert.matches("has failed in try", text)
+    for _, marker in ipairs(markers) do assert_absent(marker, text, "log or the metrics") end
   end)
 
   it("is in the log with --dev", function()

@@ -7,6 +7,7 @@ local json = require "phub.json"
 local mistakes = require "spec.support.confided_mistakes"
 local phub = require "phub"
 local process = require "phub.process"
+local supervisor = require "phub.supervisor"
 local topic = require "phub.topic"
 
 local function allow() return true end
@@ -15,6 +16,17 @@ local Vault = actor("vault", { allow = allow, reads = { "peek" }, rows = { notes
   public = { try = "how: string, secret: any", peek = "how: string, secret: any", keep = "secret: any",
     report = "secret: any" },
   view = function(self) return { [self.text or "nothing"] = self.text and print } end })
+
+-- A user's claims say what `allow` and the list's query do wrong.
+local function misjudge(user) return mistakes.ANYWHERE[user.how].run(user.secret) end
+local function echo(_, secret) return secret end
+
+actor("gate", { allow = misjudge, public = { echo = "secret: any" },
+  lists = { all = { query = misjudge }, by = { params = "text: string", query = function(_, params)
+    return { where = { text = params.text .. "\0" } }
+  end } } }).echo = echo
+actor("door", { allow = function(user, _, _, _) return misjudge(user) end,
+  public = { echo = "secret: any" } }).echo = echo
 
 local Witness = actor("witness", {})
 function Witness:note(value) self.last = value end
@@ -74,6 +86,35 @@ function Plain.listen(how, secret)
     process.receive()
     assert(mistakes.ANYWHERE[how].run(secret))
   end)
+end
+
+-- The child crashes until its supervisor gives up. The others fail at their start.
+function Plain.supervise(how, secret)
+  process.spawn(function()
+    local function fail() return mistakes.ANYWHERE[how].run(secret) end
+    process.trap_exit(true)
+    for _, start in ipairs { fail, Plain.misstart } do
+      local _, err = supervisor.start_link { children = { { id = "a", start = { start, secret } } } }
+      process.spawn(function() error(err) end)
+    end
+    local parent = assert(supervisor.start_link { children = { { id = "a", start = { Plain.start, secret } } } })
+    while process.alive(parent) do
+      local children = supervisor.which_children(parent)
+      if children and children[1].pid then gen_server.call(children[1].pid, { how, secret }) end
+      process.sleep(10)
+    end
+  end)
+end
+
+-- The handlers have the secret among their arguments, and in the event's data.
+function Plain.mishandle(how, secret) return mistakes.ANYWHERE[how].run(secret) end
+function Plain.hook(id, how, secret)
+  Plain.hub()
+  local handler = { id = id, m = "confided_server", f = "mishandle", a = { how, secret, phub.hook.ANY } }
+  assert(phub.register_hook_handlers("plain", phub.hook.registry_pid_inserted, { handler }))
+  assert(phub.start_child("plain", { id = id, start = { "confided_server", "start", { secret } } },
+    { awaitable = true, metadata = { secret = secret } })):await()
+  assert(phub.cancel_hook_handlers("plain", phub.hook.registry_pid_inserted, { id }))
 end
 
 function Plain.hub() return phub.is_alive "plain" or assert(phub.start_link { hub_id = "plain", storage = false }) end

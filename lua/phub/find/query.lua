@@ -109,20 +109,34 @@ end
 ---@return nil, phub.error
 local function refuse(key, problem) return core.refuse("invalid_argument", key, problem) end
 
+--- The name may come from a user, so the message has it only if it looks like a field's. `err.key` always has it.
+---@param parent string  empty for the query itself
+---@param name string
+---@param problem? string
+---@return nil, phub.error
+local function refuse_name(parent, name, problem)
+  local key = parent == "" and name or parent .. "." .. name
+  local described = core.describe_key(name)
+  local _, err = refuse(described == name and key or parent .. described, problem)
+  err.key = key
+  return nil, err
+end
+
 ---@param type_name string
 ---@param given phub.find.query
 ---@return phub.find.plan?
 ---@return phub.error?  `invalid_argument`, with `key`
 function query.plan(type_name, given)
   local key, message = schema.check(given, RULES, schema.describe)
-  if key ~= nil then return refuse(fields.is_name(key) and key or "a key of the query", message) end
+  if fields.is_name(key) then return refuse_name("", key, message) end
+  if key ~= nil then return refuse("a key of the query", message) end
   if claims[given.where] and not next(given.where) then return refuse("where", "the token's claim is empty") end
   local conditions = {}
   for field, wanted in pairs(given.where or {}) do
     if not fields.is_name(field) then return refuse("where", "the name of a field must be an identifier") end
     if #conditions == MOST_CONDITIONS then return refuse("where", ("at most %d fields"):format(MOST_CONDITIONS)) end
     local condition, problem = condition_of(field, wanted)
-    if not condition then return refuse("where." .. field, problem) end
+    if not condition then return refuse_name("where", field, problem) end
     conditions[#conditions + 1] = condition
   end
   local after = cursor.read(given.order, given.after)
