@@ -95,6 +95,17 @@ describe("README.md", function()
     end
   end)
 
+  it("has a counter that names the missing node if it is made durable", function()
+    local program = files()["visits.lua"]
+      :gsub("{ 0 } }", "%0, durable = true")
+      :gsub('hub_id = "counters"', "%0, storage = false, founding_size = 2, founding_timeout = 100")
+      :gsub("awaitable = true", "%0, timeout = 500")
+    folders.write(dir .. "/durable.lua", program)
+    local one = run "lua5.4 durable.lua one"
+    assert.same({ code = 1 }, one:wait(), one.errors)
+    assert.matches("durable.lua:%d+: children that save wait for two@127.0.0.1", one.errors)
+  end)
+
   -- Starts both nodes, and returns them once each has called the counter.
   local function start_nodes()
     local one = run "lua5.4 visits.lua one"
