@@ -121,6 +121,22 @@ describe("the storage of a command", function()
     end
   end)
 
+  it("is refused as false, or as a path with a blank at its end, from any source", function()
+    local app, path = write("app.lua", APP), folders.new() .. "/data "
+    for _, case in ipairs {
+      { "ends with a blank", {}, "--storage", path },
+      { "ends with a blank", { PHUB_STORAGE = path } },
+      { "ends with a blank", { PHUB_STORAGE_FILE = write("path", path .. "\n") } },
+      { "a control character", { PHUB_STORAGE = path .. "x\n" } },
+      { "%./false.*storage = false", {}, "--storage", "false" },
+      { "%./false.*storage = false", { PHUB_STORAGE_FILE = write("path", "false\r\n") } },
+    } do
+      local code, text = run(case[2], "serve", app, table.unpack(case, 3))
+      assert.equal(2, code, text)
+      assert.matches(case[1], text)
+    end
+  end)
+
   it("comes from a variable, also for the nodes of -n", function()
     local node = serve({ DATABASE_URL = new_url "several" }, "-n2", "--storage", "env:DATABASE_URL")
     assert.equal(1, add(node))
@@ -133,7 +149,7 @@ describe("the storage of a command", function()
 
   it("comes from a variable or its file for serve, import and restore", function()
     local directory, backup = folders.new(), folders.new() .. "/backup.phub"
-    local node = serve { PHUB_STORAGE = directory }
+    local node = serve { PHUB_STORAGE_FILE = write("path", directory .. "\n") }
     assert.equal(1, add(node))
     assert.equal(0, (run({}, "backup", backup, "--at", node.name .. "@127.0.0.1")))
     stop(node)

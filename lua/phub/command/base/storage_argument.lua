@@ -13,6 +13,8 @@ local HAS_PASSWORD = "other users can read a password on a command line. Put the
   "as in env:DATABASE_URL, or move the password to PGPASSWORD"
 local IN_ARGUMENT = "an argument holds a database's password, which other users can read on a command line. Let the " ..
   "program read the URL from a variable, or move the password to PGPASSWORD"
+local IS_FALSE = "false would be the name of a folder; write ./false for that. To keep states only in memory, set " ..
+  "storage = false in a program that you start with phub run"
 local UNREADABLE = "libpq cannot read the connection string; special characters in a URL need percent-encoding"
 
 ---@param name string
@@ -25,7 +27,9 @@ local function read_variable(name)
   local text = value.text:match "^%s*(.*%S)"
   if not text then return nil, value.source .. " is empty" end
   if core.storage_has_password(text) then secrets.remember_value(value.text) end
-  return text
+  if storage.is_url(text) or core.storage_has_password(text) then return text end
+  -- The blanks of a path stay, so that it is refused like one on the command line.
+  return value.path and value.text:gsub("\r?\n$", "") or value.text
 end
 
 --- The argument that stands for PHUB_STORAGE; nil if that is not set.
@@ -54,6 +58,7 @@ end
 ---@return string? problem
 function storage_argument.read_option(argument)
   local place, problem = storage_argument.read(argument)
+  if place == "false" then return nil, "--storage: " .. IS_FALSE end
   local is_directory = place and place ~= "" and not storage.is_url(place)
   if is_directory then problem = select(2, storage_path.resolve(place --[[@as string]])) end
   if problem then return nil, "--storage: " .. problem end
