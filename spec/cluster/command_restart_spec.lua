@@ -14,6 +14,18 @@ describe("the command phub", function()
     return p.out .. p.errors
   end
 
+  it("says that a durable start has made a running plain child durable", function()
+    c = cluster.start(2):settle()
+    phub(0, "start", "n", "spec.support.counter", "start")
+    assert.equal("1\n", phub(0, "call", "n", "add"))
+    assert.matches("started already\n$", phub(1, "start", "n", "spec.support.counter", "start"))
+    assert.matches("already_started: .*is now durable with its present state",
+      phub(1, "start", "n", "spec.support.counter", "start", "--durable"))
+    assert.matches("started already\n$", phub(1, "start", "n", "spec.support.counter", "start", "--durable"))
+    phub(0, "restart", "n")
+    assert.equal("2\n", phub(0, "call", "n", "add"))
+  end)
+
   it("starts a durable child, keeps its state in a restart, and says that a stop deletes it", function()
     c = cluster.start(2):settle()
     phub(0, "start", "n", "spec.support.counter", "start", "--durable", "--restart", "transient")
