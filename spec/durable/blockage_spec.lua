@@ -124,6 +124,86 @@ describe("after a crash of one of two nodes", function()
   end)
 end)
 
+describe("an observer", function()
+  it("repeats the words of a member until the wait ends", function()
+    local cluster <close> = start(3, { observer = name(3) })
+    open_at(cluster[1], "here", "durable")
+    open_at(cluster[2], "there", "durable")
+    cluster[2]:kill()
+    cluster:sleep(5000)
+    local words = words_of(cluster[1])
+    assert.equal("timeout: the child does not run (state): " .. words, error_of_call(cluster[3], "there"))
+    assert.equal(UNCONFIRMED .. words, error_of_call(cluster[3], "here"))
+    assert_contains(words, error_of_call(cluster[3], "new"))
+    assert_contains(words, select(2, simulated_command(cluster[3], { "why", "there" })))
+
+    cluster[3]:kill()
+    cluster[3]:start()
+    assert_contains(words, error_of_call(cluster[3], "there"))
+
+    on(cluster[1], "forget", name(2))
+    assert(on(cluster[3], "order", "there", "durable", "list").first)
+    cluster:sleep(1000)
+    assert.is_nil(cluster[3]:run(function() return (require "phub.core".child_blockage("h", "there")) end))
+  end)
+end)
+
+describe("after a crash of two of three nodes", function()
+  local function crash(strategy)
+    local options = { folder = folders.new(), strategy = strategy }
+    local cluster = start(3, options)
+    open_at(cluster[2], "b", "durable")
+    cluster:sleep(10000)
+    for i = 2, 3 do cluster[i]:kill() end
+    cluster:sleep(3000)
+    return cluster
+  end
+
+  -- Follows the first advice, and returns the words that remain.
+  local function forget_both(cluster)
+    for i = 2, 3 do assert.equal(0, (simulated_command(cluster[1], { "forget", name(i), "--yes" }))) end
+    local problem = operated.problems(cluster[1]).no_quorum
+    return problem and problem.text .. ". " .. problem.advice
+  end
+
+  local function assert_works(cluster) assert(on(cluster[1], "order", "b", "durable", "next", 60000)) end
+
+  it("the words explain why a forgotten member still counts", function()
+    local cluster <close> = crash()
+    on(cluster[1], "forget", name(2))
+    assert_contains(("wait for %s, because only 1 of 3 members can be reached, and they need 2 (1 member is " ..
+      "forgotten, but counts until this wait ends). "):format(name(3)), error_of_call(cluster[1], "b"))
+    on(cluster[1], "forget", name(3))
+    assert_works(cluster)
+  end)
+
+  it("the remedy for static_quorum is a lower size, and is logged soon", function()
+    local cluster <close> = crash { "static_quorum", { quorum_size = 2, startup_confirm = true, leases = false } }
+    local remedy = "restart the remaining ones with a lower `--cluster-size` (for actors) or `quorum_size`."
+    assert_contains(remedy, words_of(cluster[1]))
+    local words = forget_both(cluster)
+    assert_contains(remedy, words)
+    assert.not_matches("forget", words)
+    assert.equal("timeout: the child does not run (partitioned): " .. words, error_of_call(cluster[1], "b"))
+  end)
+
+  it("the remedy for majority_quorum is a reset", function()
+    local cluster <close> = crash { "majority_quorum", { initial_cluster_size = 3 } }
+    cluster:sleep(20000)
+    assert_contains("For a quorum, then run `phub reset-cluster-size SIZE`.", words_of(cluster[1]))
+    assert_contains("gone for good, run `phub reset-cluster-size SIZE`.", forget_both(cluster))
+    assert.equal(0, (simulated_command(cluster[1], { "reset-cluster-size", "1" })))
+    assert_works(cluster)
+  end)
+
+  it("the remedy for dynamic_quorum is to forget them", function()
+    local cluster <close> = crash { "dynamic_quorum", { quorum_size = 60 } }
+    assert.matches("`phub forget NODE`, which gives up what only that node had%.$", words_of(cluster[1]))
+    forget_both(cluster)
+    assert_works(cluster)
+  end)
+end)
+
 describe("a call names", function()
   it("a silent replica before that node counts as lost", function()
     local cluster <close> = start(2)

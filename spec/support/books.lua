@@ -40,13 +40,15 @@ function books.spec(id, kind)
 end
 
 --- Starts the hub "h". `strategy` is the name and the options of a quorum strategy, and `folder` has all storages.
+--- `observer` is the name of a node.
 function books.start_hub(options)
   local function note(loss) table.insert(books.losses, loss.child_id or "any") end
-  local strategy = options.strategy
+  local strategy, runs_children = options.strategy, phub.node.self() ~= options.observer
   assert(phub.start_link {
     hub_id = "h",
-    storage = options.folder and options.folder .. "/" .. phub.node.self(),
+    storage = runs_children and options.folder and options.folder .. "/" .. phub.node.self() or nil,
     founding_size = options.founding_size,
+    runs_children = runs_children,
     partition_tolerance_strategy = strategy and phub.strategy.partition_tolerance[strategy[1]](strategy[2]),
     hooks = { [phub.hook.state_lost] = { { id = "note", fn = note } } },
   })

@@ -6,8 +6,8 @@
 
 #include "hub/internal.h"
 
-enum { LOG_FIRST_MS = 2000, LOG_AGAIN_MS = 60000 };
-enum { NAMES_BYTES = 400, CAUSE_BYTES = 560 };
+enum { LOG_FIRST_MS = 2000, LOG_AGAIN_MS = 60000, TELL_MS = 250 };
+enum { NAMES_BYTES = 400, CAUSE_BYTES = 620 };
 
 typedef enum cause {
   NONE,
@@ -20,6 +20,7 @@ typedef enum cause {
   COPIES,     /* absent nodes may have the latest state of some child */
   PAIR,       /* both nodes with the state of one child are absent */
   SILENCE,    /* members have not answered the writer of one child, and do not count as lost yet */
+  QUORUM,     /* too few nodes are in view for the quorum strategy */
   OLD_MEMBER, /* the switch to a majority waits: a member runs 0.9.0, or has left with it */
   OLD_LOST,   /* likewise: a lost node may still be writing */
   OLD_FORKS   /* likewise: for no node */
@@ -28,7 +29,8 @@ typedef enum cause {
 typedef struct finding {
   const ph_hub *hub;
   cause cause;
-  const ph_reg *reg; /* of the one child; else NULL */
+  const ph_reg *reg;   /* of the one child; else NULL */
+  ph_headcount quorum; /* zeros if the hub does not lack nodes for its quorum */
 } finding;
 
 /* ---- Who is awaited */
@@ -86,7 +88,7 @@ static const char *next_name(const finding *f, const char *prev) {
 }
 
 static bool has_name(const ph_hub *h, cause c, const ph_reg *reg) {
-  return next_name(&(finding){h, c, reg}, NULL) != NULL;
+  return next_name(&(finding){.hub = h, .cause = c, .reg = reg}, NULL) != NULL;
 }
 
 /* ---- Why */
@@ -96,6 +98,12 @@ static size_t count_present_voters(const ph_hub *h) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     present += p->voter && p->member && !ph__is_dead(p);
   return present;
+}
+
+static size_t count_forgotten_voters(const ph_hub *h) {
+  size_t forgotten = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) forgotten += p->voter && ph__is_dead(p);
+  return forgotten;
 }
 
 static bool lacks_voters(const ph_hub *h) {
@@ -167,6 +175,17 @@ static size_t list_names(const finding *f, char out[NAMES_BYTES]) {
   return count;
 }
 
+static void write_majority(const ph_hub *h, const char *names, char out[CAUSE_BYTES]) {
+  size_t size = ph__roster_size(h), forgotten = count_forgotten_voters(h);
+  int len = snprintf(out, CAUSE_BYTES,
+                     "children that save wait for %s, because only %zu of %zu members can be "
+                     "reached, and they need %zu",
+                     names, count_present_voters(h), size, size / 2 + 1);
+  if (forgotten == 0) return;
+  snprintf(out + len, CAUSE_BYTES - (size_t)len, " (%zu %s until this wait ends)", forgotten,
+           forgotten == 1 ? "member is forgotten, but counts" : "members are forgotten, but count");
+}
+
 static void write_cause(const finding *f, const char *names, char out[CAUSE_BYTES]) {
   const ph_hub *h = f->hub;
   const char *format = NULL;
@@ -178,10 +197,11 @@ static void write_cause(const finding *f, const char *names, char out[CAUSE_BYTE
              names, (unsigned)h->cfg.founding_size, (size_t)h->members.others + 1);
     return;
   case MAJORITY:
-    snprintf(out, CAUSE_BYTES,
-             "children that save wait for %s, because only %zu of %zu members can be reached, and "
-             "they need %zu",
-             names, count_present_voters(h), ph__roster_size(h), ph__roster_size(h) / 2 + 1);
+    write_majority(h, names, out);
+    return;
+  case QUORUM:
+    snprintf(out, CAUSE_BYTES, "the hub has no quorum, with %zu of the %zu nodes that it needs",
+             f->quorum.present, f->quorum.needed);
     return;
   case OLD_FORKS:
     snprintf(out, CAUSE_BYTES,
@@ -241,8 +261,25 @@ static const char *fixed_advice(cause c) {
   }
 }
 
+/* What gives the hub a quorum without the nodes that are gone. NULL: forgetting them does. */
+static const char *quorum_remedy(const ph_hub *h) {
+  const ph_partition_tolerance *t = ph__partition_tolerance(h);
+  if (t->reset) return "run `phub reset-cluster-size SIZE`";
+  if (t->forget) return NULL;
+  return "add nodes, or restart the remaining ones with a lower `--cluster-size` (for actors) or "
+         "`quorum_size`";
+}
+
 /* name: the only awaited node, or NULL. */
-static void write_advice(cause c, const char *name, char *out, size_t size) {
+static void write_advice(const finding *f, const char *name, char *out, size_t size) {
+  cause c = f->cause;
+  const char *remedy = f->quorum.needed ? quorum_remedy(f->hub) : NULL;
+  if (c == QUORUM) {
+    snprintf(out, size,
+             "Start the missing nodes, or repair the network. If they are gone for good, %s.",
+             remedy ? remedy : "run `phub forget NODE` for each");
+    return;
+  }
   if (fixed_advice(c)) {
     snprintf(out, size, "%s", fixed_advice(c));
     return;
@@ -250,36 +287,54 @@ static void write_advice(cause c, const char *name, char *out, size_t size) {
   bool founds = c == FOUNDING;
   bool is_node_name =
       name && strchr(name, '@') && !strchr(name, ':'); /* `join` has addresses too */
-  snprintf(out, size, "Start %s, or repair the network. If %s %s, run `phub forget %s`, %s.",
+  snprintf(out, size, "Start %s, or repair the network. If %s %s, run `phub forget %s`, %s%s%s.",
            name ? "that node" : "those nodes", name ? "it" : "one",
            founds ? "is not running and has no data" : "is gone for good",
            is_node_name ? name : "NODE",
-           founds ? "or remove it from `join`" : "which gives up what only that node had");
+           founds ? "or remove it from `join`" : "which gives up what only that node had",
+           remedy ? ". For a quorum, then " : "", remedy ? remedy : "");
 }
 
 static const char *kind_of(cause c) {
   if (c >= OLD_MEMBER) return "no_majority_rule";
+  if (c == QUORUM) return "no_quorum";
   return c == FOUNDERS ? "founding" : c == DISKS ? "storage_failing" : "missing_nodes";
 }
 
-static bool describe(const ph_hub *h, cause c, const ph_reg *reg, ph_blockage *out) {
-  finding f = {h, c, reg};
+static bool describe(ph_hub *h, cause c, const ph_reg *reg, ph_blockage *out) {
+  finding f = {.hub = h, .cause = c, .reg = reg};
   char names[NAMES_BYTES];
-  if (c == NONE) return false;
+  ph_headcount quorum;
+  if (ph_hub_lacks_nodes(h, &quorum.present, &quorum.needed)) f.quorum = quorum;
+  if (c == NONE || (c == QUORUM && !f.quorum.needed)) return false;
   out->kind = kind_of(c);
   out->nodes = list_names(&f, names);
   write_cause(&f, names, out->text);
   out->cause_len = strlen(out->text);
   char *advice = stpcpy(out->text + out->cause_len, ". ");
-  write_advice(c, out->nodes == 1 ? names : NULL, advice,
+  write_advice(&f, out->nodes == 1 ? names : NULL, advice,
                sizeof out->text - (size_t)(advice - out->text));
   return true;
 }
 
 /* ---- Questions */
 
-bool ph_hub_blockage(const ph_hub *h, ph_blockage *out) {
-  return describe(h, cause_of_hub(h), NULL, out);
+bool ph_hub_quorum_blockage(ph_hub *h, ph_blockage *out) {
+  return describe(h, QUORUM, NULL, out);
+}
+
+bool ph_hub_blockage(ph_hub *h, ph_blockage *out) {
+  return describe(h, cause_of_hub(h), NULL, out) || ph_hub_quorum_blockage(h, out);
+}
+
+static bool repeat_member(const ph_hub *h, ph_blockage *out) {
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    if (!m->blockage || !ph__runs_hub(m)) continue;
+    snprintf(out->text, sizeof out->text, "%.*s", (int)m->blockage->len,
+             (const char *)m->blockage->data);
+    return true;
+  }
+  return false;
 }
 
 static bool has_instance(const ph_row *r) {
@@ -292,20 +347,72 @@ bool ph_child_blockage(ph_hub *h, ph_key id, bool is_durable, ph_blockage *out) 
   if (ph__restores(h)) return ph_hub_blockage(h, out);
   const ph_row *r = ph__row_find(h, id.p, id.n);
   bool saves = is_durable || (r && ph__has_register(h, r));
-  if (!saves || h->session || ph__observes(h)) return false;
+  /* An observer has no registers, so it can only rule out a plain child that runs. */
+  if (ph__observes(h)) return (saves || !has_instance(r)) && repeat_member(h, out);
+  if (!saves || h->session) return false;
   const ph_reg *reg = r ? r->reg : NULL;
-  return describe(h, cause_of_saver(h, reg, has_instance(r)), reg, out);
+  return describe(h, cause_of_saver(h, reg, has_instance(r)), reg, out) ||
+         ph_hub_quorum_blockage(h, out);
 }
 
-bool ph_hub_switch_blockage(const ph_hub *h, ph_blockage *out) {
+bool ph_hub_switch_blockage(ph_hub *h, ph_blockage *out) {
   if (!h->durable.roster.number || ph__is_strict(h)) return false;
   if (has_name(h, OLD_MEMBER, NULL)) return describe(h, OLD_MEMBER, NULL, out);
   return describe(h, has_name(h, OLD_LOST, NULL) ? OLD_LOST : OLD_FORKS, NULL, out);
 }
 
+/* ---- Observers */
+
+void ph__w_blockage(const ph_hub *h, ph_buf *b) {
+  const ph_bytes *words = h->self.blockage;
+  ph_w_str(b, words ? (const char *)words->data : "", words ? words->len : 0);
+}
+
+/* Returns true if the member's words have changed. Without memory, it has none. */
+static bool set_words(ph_hub *h, ph_member *m, const char *text, size_t len) {
+  ph_bytes *old = m->blockage;
+  if (old ? ph_same((const char *)old->data, old->len, text, len) : len == 0) return false;
+  m->blockage = len ? ph_bytes_new(h->env, text, len) : NULL;
+  ph_bytes_unref(h->env, old);
+  return true;
+}
+
+int ph__r_blockage(ph_hub *h, ph_member *m, ph_reader *r) {
+  const char *text;
+  size_t len;
+  if (ph_r_str(r, &text, &len, SIZE_MAX)) return PH_EMALFORMED;
+  (void)set_words(h, m, text, len < PH_BLOCKAGE_TEXT ? len : PH_BLOCKAGE_TEXT - 1);
+  return 0;
+}
+
+static bool has_observer(const ph_hub *h) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_OBSERVES) return true;
+  return false;
+}
+
+static void tell_observers(ph_hub *h, const char *text) {
+  if (!set_words(h, &h->self, text, strlen(text))) return;
+  PH_EACH(ph_member, m, &h->members.all, all)
+    if (m->phase == PH_OBSERVES) ph__tell_view(h, m);
+}
+
+static uint64_t tell_when_due(ph_hub *h, bool may_wait) {
+  uint64_t *tell_at = &h->blockage_tell_at;
+  if (!may_wait || ph__observes(h) || !has_observer(h)) {
+    if (*tell_at) tell_observers(h, "");
+    *tell_at = 0;
+    return PH_NEVER;
+  }
+  if (ph_now(h->env) < *tell_at) return *tell_at;
+  ph_blockage b;
+  if (*tell_at) tell_observers(h, ph_hub_blockage(h, &b) ? b.text : "");
+  return *tell_at = ph_due(h->env, TELL_MS);
+}
+
 /* ---- The log */
 
-bool ph__blockage_log(const ph_hub *h) {
+bool ph__blockage_log(ph_hub *h) {
   ph_blockage b;
   if (!ph_hub_blockage(h, &b)) return false;
   ph_logf(h->env, PH_LOG_WARN, "hub %s: %s", h->id, b.text);
@@ -313,10 +420,8 @@ bool ph__blockage_log(const ph_hub *h) {
 }
 
 /* A hub without a quorum logs by its own schedule: see quorum/partition.c. */
-uint64_t ph__blockage_run(ph_hub *h) {
+static uint64_t log_when_due(ph_hub *h, bool may_wait) {
   uint64_t *log_at = &h->blockage_log_at;
-  bool may_wait =
-      h->durable.writers.claiming || h->durable.cluster.lacks_majority || ph__company_waits(h);
   if (!may_wait) {
     *log_at = 0;
     return PH_NEVER;
@@ -325,4 +430,12 @@ uint64_t ph__blockage_run(ph_hub *h) {
   if (ph_now(h->env) >= *log_at)
     *log_at = ph_due(h->env, ph__blockage_log(h) ? LOG_AGAIN_MS : LOG_FIRST_MS);
   return *log_at;
+}
+
+uint64_t ph__blockage_run(ph_hub *h) {
+  bool may_wait =
+      h->durable.writers.claiming || h->durable.cluster.lacks_majority || ph__company_waits(h);
+  uint64_t log_at = log_when_due(h, may_wait);
+  uint64_t tell_at = tell_when_due(h, may_wait || ph__partitioned(&h->self));
+  return log_at < tell_at ? log_at : tell_at;
 }

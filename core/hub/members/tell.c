@@ -240,7 +240,7 @@ void ph__tell_view(ph_hub *h, ph_member *to) {
   ph_buf b;
   uint64_t now = ph_now(h->env), over = h->self.leases_over;
   if (h->turns.lossy) return; /* told again when the links have been made again */
-  ph__head(h, &b, PH_H_VIEW, 8 + PH_COMPANY_FIELDS);
+  ph__head(h, &b, PH_H_VIEW, 9 + PH_COMPANY_FIELDS);
   ph_w_uint(&b, h->view.hash);
   ph_w_bool(&b, h->self.leaving);
   ph_w_uint(&b, h->rules.leader);
@@ -250,6 +250,7 @@ void ph__tell_view(ph_hub *h, ph_member *to) {
   ph__w_company(h, &b, false);
   ph_w_bool(&b, ph__will_return(h));
   ph_w_bool(&b, h->self.refuses_returns);
+  ph__w_blockage(h, &b);
   if (ph__send(h, to, &b)) ph__oom(h);
 }
 

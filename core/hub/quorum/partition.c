@@ -95,9 +95,9 @@ static void log_lack(ph_hub *h, int level) {
 
 /* The nodes of a cluster that is stopped leave in turn, so the last ones lose their quorum just
  * before they are stopped themselves. After a graceful leave the warning therefore waits. So does
- * that of a hub without children, whose peers may still be starting. */
+ * that of a hub without children, longest if its peers may still be starting or stopping. */
 static void log_quorum(ph_hub *h, bool may) {
-  enum { STOP_GRACE_MS = 5000, START_GRACE_MS = 30000 };
+  enum { STOP_GRACE_MS = 5000, START_GRACE_MS = 30000, CRASH_GRACE_MS = 2000 };
   ph_quorum *q = &h->quorum;
   if (may) {
     ph_logf(h->env, q->has_warned ? PH_LOG_WARN : PH_LOG_INFO,
@@ -109,7 +109,9 @@ static void log_quorum(ph_hub *h, bool may) {
   bool follows_leave = q->left_at && ph_now(h->env) - q->left_at < PH_MS(STOP_GRACE_MS);
   q->has_warned = is_alarming && !follows_leave;
   if (is_alarming && follows_leave) q->warn_at = ph_due(h->env, STOP_GRACE_MS);
-  if (!q->stopped_some && !ph__observes(h)) q->warn_at = ph_due(h->env, START_GRACE_MS);
+  bool follows_crash = q->had_quorum && !follows_leave;
+  if (!q->stopped_some && !ph__observes(h))
+    q->warn_at = ph_due(h->env, follows_crash ? CRASH_GRACE_MS : START_GRACE_MS);
   log_lack(h, q->has_warned ? PH_LOG_WARN : PH_LOG_INFO);
 }
 
@@ -139,6 +141,7 @@ bool ph__partition_look(ph_hub *h) {
   ph__partition_when_free(h);
   if (h->quorum.announce) ph__tell_view(h, NULL);
   h->quorum.announce = false;
+  h->quorum.had_quorum |= may;
   if (may) look_at_waiting(h);
   uint64_t waiver_at = may && t->leases && !h->rules.mismatch ? ph__waiver_run(h) : PH_NEVER;
   if (waiver_at < h->quorum.ask_at) h->quorum.ask_at = waiver_at;

@@ -35,6 +35,7 @@ typedef struct ph_quorum { /* times in ns */
   uint64_t strays_end;  /* nodes that have gone before they were in the view have no lease then */
   uint64_t left_at;     /* when the last member went; 0: it has not left gracefully */
   uint64_t warn_at;     /* the lack of a quorum is logged as a warning then; 0: that is not due */
+  bool had_quorum;      /* at some time since the hub has started */
   bool has_warned;      /* of the last lack of a quorum */
   bool stopped_some;    /* the last lack of a quorum has stopped children here */
   bool lacked_database; /* that is why it is partitioned */

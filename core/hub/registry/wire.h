@@ -28,7 +28,8 @@ enum {
   PH_H_CHANGES = 67, /* rows */
   PH_H_VIEW = 68,   /* view hash, leaving, whose strategies apply, ph_member.partitions, how many ms
                         nodes that it has lost may have leases from it, ph_member.drains;
-                        the fields of members/company.h; ph_member.will_return and .refuses_returns */
+                        the fields of members/company.h; ph_member.will_return, .refuses_returns
+                        and .blockage */
   PH_H_SNAP = 69,   /* a snapshot of the sender's facts: begin (true) or end (false), registry
                        empty */
   PH_H_ACKREQ = 70, /* flush, it is to be on disk */

@@ -236,6 +236,14 @@ static int read_leave(ph_reader r, ph_member *m) {
   return ph_reader_left(&r) ? ph_r_bool(&r, &m->refuses_returns) : 0;
 }
 
+/* `r` is as for read_leave. */
+static int read_blockage(ph_hub *h, ph_reader r, ph_member *m) {
+  enum { FIELDS_BEFORE = PH_COMPANY_FIELDS + 2 };
+  for (int i = 0; i < FIELDS_BEFORE && ph_reader_left(&r); i++)
+    if (ph_r_skip(&r)) return PH_EMALFORMED;
+  return ph_reader_left(&r) ? ph__r_blockage(h, m, &r) : 0;
+}
+
 int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t view, rule, partitions, left, drains;
   bool leaving;
@@ -244,6 +252,7 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
     return PH_EMALFORMED;
   m->refuses_returns = false;
   if (leaving && read_leave(*r, m)) return PH_EMALFORMED;
+  if (ph__observes(h) && read_blockage(h, *r, m)) return PH_EMALFORMED;
   if (m->refuses_returns) ph__flush(h); /* returned messages go before the acknowledgement */
   int err = ph__r_company(h, m, r);
   if (err) return err;

@@ -35,7 +35,7 @@ local metrics = {}
 ---@field nodes integer
 ---@field missing_nodes integer
 ---@field quorum integer  how many members this node must reach, itself included; 0: it needs no quorum
----@field quorum_lack? { needed: integer, present: integer }  while too few nodes are in view for a quorum
+---@field quorum_blockage? phub.blockage  while too few nodes are in view for a quorum
 ---@field drained_nodes string[]
 ---@field drained boolean
 ---@field kept? { count: integer, example: string }  the children that this node has although it is drained

@@ -281,13 +281,12 @@ return {
   },
   {
     name = "no_quorum", severity = "critical",
-    advice = "Start the missing nodes, or repair the network. If a node is gone for good, run `phub forget NODE`.",
+    advice = "Start the missing nodes, or repair the network.",
     find = function(facts, report)
       local has_other_cause = facts.refused or facts.founding or has_lost_database(facts)
       if not facts.partitioned or has_other_cause then return end
-      local lack = facts.quorum_lack
-      if not lack then return report { text = "has no quorum" } end
-      report { text = ("has no quorum, with %d of the %d nodes that it needs"):format(lack.present, lack.needed) }
+      if not facts.quorum_blockage then return report { text = "has no quorum" } end
+      report_blockage(report, "no_quorum", facts.quorum_blockage)
     end,
   },
   {

@@ -185,7 +185,8 @@ function why.of(hubs, id)
   for _, hub in ipairs(hubs) do
     local reason = doubt(hub, id, ASK_MS)
     found[#found + 1] = known(hub, id) or
-      reason and { hub = hub, id = id, nodes = {}, waiting = "unknown", reason = reason }
+      reason and { hub = hub, id = id, nodes = {}, waiting = "unknown", reason = reason,
+        blockage = core.child_blockage(hub, id) }
   end
   return with_row_problems(found)
 end

@@ -174,8 +174,8 @@ static void set_cluster(lua_State *L, ph_hub *h) {
   lua_setfield(L, -2, "founding");
 }
 
-static void set_blockage(lua_State *L, const ph_hub *h, const char *field,
-                         bool (*find)(const ph_hub *, ph_blockage *)) {
+static void set_blockage(lua_State *L, ph_hub *h, const char *field,
+                         bool (*find)(ph_hub *, ph_blockage *)) {
   ph_blockage b;
   if (!find(h, &b)) return;
   lua_createtable(L, 0, 4);
@@ -185,15 +185,6 @@ static void set_blockage(lua_State *L, const ph_hub *h, const char *field,
   lua_setfield(L, -2, "text");
   lph_field(L, "advice", b.text + b.cause_len + strlen(". "));
   lua_setfield(L, -2, field);
-}
-
-static void set_quorum_lack(lua_State *L, ph_hub *h) {
-  size_t present, needed;
-  if (!ph_hub_lacks_nodes(h, &present, &needed)) return;
-  lua_createtable(L, 0, 2);
-  set(L, "needed", needed);
-  set(L, "present", present);
-  lua_setfield(L, -2, "quorum_lack");
 }
 
 static void set_kept(lua_State *L, ph_hub *h) {
@@ -237,7 +228,7 @@ static int push_hub_stats(lua_State *L) {
   set_flag(L, "mismatched", ph_hub_state(h, NULL) != 0);
   set_members(L, h, ctx->sys->nodes[PH_SELF]);
   set_cluster(L, h);
-  set_quorum_lack(L, h);
+  set_blockage(L, h, "quorum_blockage", ph_hub_quorum_blockage);
   set_blockage(L, h, "blockage", ph_hub_blockage);
   set_blockage(L, h, "switch_blockage", ph_hub_switch_blockage);
   set_kept(L, h);
