@@ -35,7 +35,7 @@ local function commands(text)
   local list = {}
   for _, block in ipairs(blocks(text)) do
     if block.language == "sh" then
-      for line in block.text:gmatch "[^\n]+" do list[#list + 1] = line:gsub("%s+#.*", "") end
+      for line in block.text:gmatch "%S[^\n]*" do list[#list + 1] = line:gsub("%s+#.*", "") end
     end
   end
   return list
@@ -75,7 +75,7 @@ describe("README.md", function()
       -- package_spec compares these with the libraries that the module needs.
       "apt-get install lua5.4 libcurl4 libedit2 libglib2.0-0 libjansson4 libmicrohttpd12 " ..
         "libmimalloc2.0 libpq5 libsqlite3-0 \\",
-      "  libssl3 libuv1 libwslay1 libxxhash0 ca-certificates tzdata libjs-dygraphs",
+      "libssl3 libuv1 libwslay1 libxxhash0 ca-certificates tzdata libjs-dygraphs",
     }, commands(folders.read "doc/installation.md"))
   end)
 
