@@ -93,6 +93,15 @@ static bool has_name(const ph_hub *h, cause c, const ph_reg *reg) {
 
 /* ---- Why */
 
+bool ph_hub_lacks_nodes(ph_hub *h, size_t *present, size_t *needed) {
+  const ph_partition_tolerance *t = ph__partition_tolerance(h);
+  if (!t->count || !ph__partitioned(&h->self)) return false;
+  ph_headcount count = t->count(ph__self(h, PH_PARTITION_TOLERANCE), h);
+  *present = count.present;
+  *needed = count.needed;
+  return count.present < count.needed;
+}
+
 static size_t count_present_voters(const ph_hub *h) {
   size_t present = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
@@ -362,11 +371,6 @@ bool ph_hub_switch_blockage(ph_hub *h, ph_blockage *out) {
 }
 
 /* ---- Observers */
-
-void ph__w_blockage(const ph_hub *h, ph_buf *b) {
-  const ph_bytes *words = h->self.blockage;
-  ph_w_str(b, words ? (const char *)words->data : "", words ? words->len : 0);
-}
 
 /* Returns true if the member's words have changed. Without memory, it has none. */
 static bool set_words(ph_hub *h, ph_member *m, const char *text, size_t len) {

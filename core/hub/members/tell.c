@@ -250,7 +250,8 @@ void ph__tell_view(ph_hub *h, ph_member *to) {
   ph__w_company(h, &b, false);
   ph_w_bool(&b, ph__will_return(h));
   ph_w_bool(&b, h->self.refuses_returns);
-  ph__w_blockage(h, &b);
+  const ph_bytes *words = h->self.blockage;
+  ph_w_str(&b, words ? (const char *)words->data : "", words ? words->len : 0);
   if (ph__send(h, to, &b)) ph__oom(h);
 }
 

@@ -70,15 +70,6 @@ void ph_hub_deadline(ph_hub *h, void (*moved)(void *ctx, uint64_t at), void *ctx
   if (moved) ph__kick(h);
 }
 
-bool ph_hub_lacks_nodes(ph_hub *h, size_t *present, size_t *needed) {
-  const ph_partition_tolerance *t = ph__partition_tolerance(h);
-  if (!t->count || !ph__partitioned(&h->self)) return false;
-  ph_headcount count = t->count(ph__self(h, PH_PARTITION_TOLERANCE), h);
-  *present = count.present;
-  *needed = count.needed;
-  return count.present < count.needed;
-}
-
 static void log_lack(ph_hub *h, int level) {
   size_t present, needed;
   if (h->quorum.stopped_some)
