@@ -40,7 +40,7 @@ static void forget(ph_hub *h, other *o) {
 static void has_ended(ph_hub *h, other *o) {
   forget(h, o);
   h->session->has_freed_rows = true;
-  ph__queries_hurry(h);
+  ph__queries_end_delays(h, PH_NEVER);
 }
 
 /* ---- Closing the sessions of others */
@@ -222,7 +222,7 @@ static void released(ph_hub *h, ph_query *q, int outcome) {
   const ph_nodeent *node = outcome > PH_DB_NO ? ph_sys_peer(h->sys, x->peer) : NULL;
   const ph_member *m = node ? ph__member(h, node) : NULL;
   if (m) send_session(h, m, RELEASED, q->op.n);
-  if (m) ph__queries_hurry(h);
+  if (m) ph__queries_end_delays(h, PH_NEVER);
   ph_free(h->env, x);
 }
 
