@@ -1,7 +1,8 @@
 /* The delay before a child that has failed starts again.
  *
  * A child that crashes is restarted at once, QUICK times in QUICK_MS. After that, and after a
- * failed start, it waits before each start: 1 s, doubling to 30 s.
+ * failed start, it waits before each start: 1 s, doubling to 30 s. role.c shortens the delay
+ * of a standby whose active replica leaves.
  *
  * The series of failures ends when the child has gone for more than 30 s without one. That time
  * runs from the first start or sleep after a failure, and across instances. */

@@ -312,12 +312,28 @@ static void mail_goes_ahead(ph_hub *h, const ph_row *r) {
   ph__pending_check(h, p);
 }
 
+static bool has_leaving_active(const ph_hub *h, const ph_row *r) {
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->role && f->owner != &h->self && f->owner->leaving) return true;
+  return false;
+}
+
+/* A leaver's state may wait for this standby, whose delay could outlast the leaver's deadline. */
+static void shorten_backoff(ph_hub *h, ph_child *c) {
+  enum { MOST_DELAY_MS = 1000 };
+  if (ph__timer_use(c) != PH_USE_BACKOFF || !ph__has_replicas(h, c->row)) return;
+  if (!ph__keeps_state(h) || !has_leaving_active(h, c->row)) return;
+  bool is_long = ph_timer_due(&h->sys->timers, &c->extra->timer) > ph_due(h->env, MOST_DELAY_MS);
+  if (is_long) (void)!ph__child_set_timer(c, PH_USE_BACKOFF, MOST_DELAY_MS); /* takes no memory */
+}
+
 void ph__role_look(ph_hub *h, ph_row *r) {
   const ph_redundancy *s = ph__redundancy(h);
   ph_child *c = r->child;
   const ph_role *known = c ? find(c) : NULL;
   if (!s->signals && !known) return;
   mail_goes_ahead(h, r);
+  if (c) shorten_backoff(h, c);
   /* One that moves with its state keeps its role, and gives it to the instance that takes over. */
   if (c && c->then == PH_THEN_THERE && ph__move_of(c)) return;
   bool runs = c && c->proc && (c->state == PH_CH_RUNNING || c->state == PH_CH_HOLDING);

@@ -620,6 +620,24 @@ static void a_stalled_standby_delays_a_leaver_only_until_its_deadline(void **sta
   hs_free(s);
 }
 
+/* The standbys have failed for so long that their next start would come after the deadline. */
+static void a_leaver_does_not_wait_out_the_delay_of_a_failed_standby(void **state) {
+  (void)state;
+  for (int hot = 0; hot < 2; hot++)
+    for (uint64_t fails_for_ms = 0; fails_for_ms <= 2500; fails_for_ms += 2500) {
+      hs *s = without_running_standbys(hot, true);
+      s->n[0].hub->cfg.shutdown_timeout = 10000;
+      hs_ms(s, 32000);
+      hs_leave(s, 0);
+      if (fails_for_ms) hs_ms(s, fails_for_ms);
+      ct.refuses = false;
+      hs_ms(s, 2000);
+      assert_true(s->n[0].stopped);
+      expect_active(1, 1, 1);
+      hs_free(s);
+    }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(standbys_read_nothing_that_comes_back),
@@ -641,6 +659,7 @@ int main(void) {
       cmocka_unit_test(holders_without_a_state_merge),
       cmocka_unit_test(a_leaver_waits_for_a_starting_standby_that_stalls),
       cmocka_unit_test(a_stalled_standby_delays_a_leaver_only_until_its_deadline),
+      cmocka_unit_test(a_leaver_does_not_wait_out_the_delay_of_a_failed_standby),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
