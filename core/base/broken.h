@@ -194,6 +194,9 @@
     "both sides of a partition found a cluster") \
   X(KEEP_LOST, "a minority gives lost members up", "both sides of a partition found a cluster") \
   X(FOUND_AGAIN, "a minority replaces a lost founder", "an acknowledged write is dropped") \
+  X(MISSED_CLUSTER, "a single node gives way to nodes that have not waited for it", \
+    "the older states are dropped") \
+  X(HEAL_IN_MEMORY, "clusters without a storage refuse each other", "a partition never heals") \
   X(OLD_ABSENT, "an absent member of 0.9.0 does not count", "two clusters refuse each other") \
   X(SWITCH_LOST, "the switch to a roster waits for no lost member", "a fork is not merged") \
   X(SWITCH_AGREED, "one node decides on the switch to a roster", "a fork is not merged") \

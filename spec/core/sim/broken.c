@@ -209,6 +209,10 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_SWITCH_MISSED_OLD] =
         TEST(SWITCH, an_old_node_that_has_missed_the_switch_returns_as_a_new_member),
     [PH_BREAK_CLUSTER] = TEST(FOUNDING, two_established_clusters_refuse_each_other),
+    [PH_BREAK_MISSED_CLUSTER] =
+        TEST(FOUNDING, a_single_node_keeps_its_states_if_others_have_founded_without_it),
+    [PH_BREAK_HEAL_IN_MEMORY] =
+        TEST(FOUNDING, without_a_storage_the_younger_of_two_established_clusters_gives_way),
     [PH_BREAK_CHOICE] = TEST(FOUNDING, a_restarted_node_returns_to_its_own_of_two_clusters),
     [PH_BREAK_CLONE] = TEST(OPERATOR, a_copy_of_a_running_members_storage_is_marked),
     [PH_BREAK_BACKUP_ROSTER] = TEST(BACKUP, an_emptied_and_an_outdated_node_are_not_current),

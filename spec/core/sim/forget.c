@@ -85,12 +85,14 @@ void sim_forget_awaited(sim *s) {
 }
 
 /* Nodes that have lost their memory found a new cluster if they are a majority, or know of no other
- * node. That cluster and the survivors of the old one refuse each other. The larger one stays. */
+ * node. Under a quorum strategy or with storages, that cluster and the survivors of the old one
+ * refuse each other. The larger one stays. */
 bool sim_end_foreign(sim *s) {
   const ph_hub *largest = NULL;
   for (int i = 0; i < s->w->count; i++) {
     ph_hub *h = sim_member(s, i) ? sim_hub(s, i) : NULL;
     if (!h || !h->durable.cluster.id || !ph_hub_next_foreign(h, NULL)) continue;
+    if (!ph__quorum_size(h) && !s->w->disks) continue;
     if (!largest || h->members.others > largest->members.others) largest = h;
   }
   if (!largest) return false;

@@ -45,6 +45,7 @@ enum { /* likewise: see ph_load_step */
 };
 
 enum { PH_MAY_SWITCH = 1 << 19 };      /* likewise: see membership/old_mode.c */
+enum { PH_IS_HASTY = 1 << 22 };        /* likewise: see ph_founding.hasty */
 enum { PH_IS_CATCHING_UP = 1 << 26 };  /* likewise: see ph_catch_up */
 enum { PH_MAY_LACK_COPIES = 1 << 27 }; /* likewise: see read_errors.c */
 

@@ -269,6 +269,71 @@ static void a_cluster_with_a_quorum_and_writes_never_gives_way(void **state) {
   sc_free(s);
 }
 
+/* Node 0 has counted to 2 alone. Nodes 1 and 2 wait for it in vain, and then count to 5. */
+static sc *with_a_missed_node(sc_storage storage) {
+  sc *s = sc_apart(3, SC_DEFAULT, storage);
+  s->w->n[0].node.join_hooks = (ph_join_hooks){0};
+  sc_partition(s, "0|12");
+  sc_await_view(s, "12");
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  want_cluster(s, "1");
+  sc_start(s, 1);
+  sc_count_to(s, 1, 0, 5);
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  return s;
+}
+
+static void a_single_node_keeps_its_states_if_others_have_founded_without_it(void **state) {
+  (void)state;
+  sc *s = with_a_missed_node(SC_ALWAYS);
+  assert_int_equal(ph_hub_readiness(s->w->n[0].hub), PH_REFUSED);
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 5);
+  assert_int_equal(s->conflicts, 0);
+  sc_crash(s, "12"); /* the remedy that the log names */
+  for (int node = 1; node <= 2; node++) hs_disk_wipe(&s->w->n[node].disk);
+  sc_restart(s, "12");
+  sc_await_view(s, "012");
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 2);
+  sc_free(s);
+}
+
+static void without_a_storage_nodes_give_way_to_the_one_that_they_have_missed(void **state) {
+  (void)state;
+  sc *s = with_a_missed_node(SC_MEMORY);
+  sc_await_view(s, "012");
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 2);
+  assert_true(s->conflicts > 0);
+  sc_free(s);
+}
+
+/* Nodes 1 and 2 return empty behind a partition, with or without node 0 in their `join` lists. */
+static void without_a_storage_the_younger_of_two_established_clusters_gives_way(void **state) {
+  (void)state;
+  for (int i = 0; i < 4; i++) {
+    bool has_join_lists = i & 1, is_graceful = i & 2;
+    sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 2);
+    is_graceful ? sc_leave(s, "21") : sc_crash(s, "21");
+    sc_partition(s, "0|12");
+    sc_restart(s, "12");
+    if (!has_join_lists) forget_join_lists(s);
+    sc_await_view(s, "12");
+    want_cluster(s, "1");
+    sc_start(s, 1);
+    sc_count_to(s, 1, 0, 5);
+    assert_int_equal(s->conflicts, 0);
+    sc_heal(s);
+    sc_await_view(s, "012");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 2);
+    assert_true(s->conflicts > 0);
+    sc_free(s);
+  }
+}
+
 /* Nodes 0 and 1 have counted to 2, and nodes 2 and 3 to 5. Node 4 is down, and has never joined. */
 static sc *with_rivals(void) {
   sc *s = sc_apart(5, SC_ANY_SIDE, SC_MEMORY);
@@ -361,6 +426,9 @@ int main(void) {
       cmocka_unit_test(two_established_clusters_refuse_each_other),
       cmocka_unit_test(two_new_clusters_merge_if_they_are_first_used_while_they_meet),
       cmocka_unit_test(a_cluster_with_a_quorum_and_writes_never_gives_way),
+      cmocka_unit_test(a_single_node_keeps_its_states_if_others_have_founded_without_it),
+      cmocka_unit_test(without_a_storage_nodes_give_way_to_the_one_that_they_have_missed),
+      cmocka_unit_test(without_a_storage_the_younger_of_two_established_clusters_gives_way),
       cmocka_unit_test(a_restarted_node_returns_to_its_own_of_two_clusters),
       cmocka_unit_test(a_new_node_stays_out_until_it_can_tell_its_cluster),
       cmocka_unit_test(a_provisional_cluster_gives_way_also_to_that_of_a_former_member),
