@@ -201,7 +201,7 @@ describe("the log", function()
     assert.matches("could not start: child a: on purpose; stack traceback: [^\n]-culprit", errors)
   end)
 
-  it("says which start function or init returned no process, and what it did return", function()
+  it("says which start function or init returned no process, and the type that it did return", function()
     local function returned(args)
       return log(([[
         package.loaded.odd = { start = function(...) return ... end }
@@ -210,8 +210,8 @@ describe("the log", function()
     end
     for args, what in pairs {
       ["{}"] = "nothing",
-      ['{ "abc" }'] = "a string, abc",
-      ["{ false, 'x' }"] = "a boolean, false",
+      ['{ "abc" }'] = "a string;",
+      ["{ false, 'x' }"] = "a boolean;",
     } do
       assert.matches("warn: the start function at .-:%d+ returned " .. what, returned(args))
     end
