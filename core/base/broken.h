@@ -190,6 +190,8 @@
     "a stopped child runs") \
   X(SILENT_TARGETS, "silent targets of the join list do not count against a majority", \
     "a restarted node founds a second cluster") \
+  X(OWN_SEEDS, "a member need not reach a majority of its own join list", \
+    "both sides of a partition found a cluster") \
   X(LOST_MEMBERS, "lost members do not count against a majority", \
     "both sides of a partition found a cluster") \
   X(KEEP_LOST, "a minority gives lost members up", "both sides of a partition found a cluster") \

@@ -288,9 +288,10 @@ describe("a call names", function()
   end)
 
   it("a member that may not found the cluster, which names the nodes that it misses", function()
-    local join = {}
-    local cluster <close> = start(1, nil, join)
-    for i = 1, 5 do join[i] = name(i) end
+    local join, options = {}, {}
+    local cluster <close> = start(1, options, join)
+    for i = 1, 3 do join[i] = name(i) end
+    options.founding_size = 3
     cluster:add()
     cluster:sleep(20000)
     local named = 0
@@ -299,9 +300,8 @@ describe("a call names", function()
       named = named + (text:find("wait for " .. name(2) .. " to agree to found the cluster", 1, true) and 1 or 0)
     end
     assert.equal(BOOKS, named)
-    assert_contains(("wait for %s, %s, %s, which may"):format(name(3), name(4), name(5)), words_of(cluster[2]))
-    cluster:sleep(60000)
-    for i = 3, 5 do assert.equal(0, (simulated_command(cluster[1], { "forget", name(i) }))) end
+    assert_contains("wait for " .. name(3) .. ", because the hub needs 3", words_of(cluster[2], "founding"))
+    cluster:add()
     assert(on(cluster[1], "order", "b", "durable", "first"))
   end)
 

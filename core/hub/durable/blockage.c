@@ -82,7 +82,7 @@ static const char *next_name(const finding *f, const char *prev) {
   const char *target;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     if (awaits_peer(f, p)) consider(&next, prev, p->name);
-  for (size_t i = 0; counts_join && (target = ph_node_silent_target(h->node, i)); i++)
+  for (size_t i = 0; counts_join && (target = ph__absent_target(h, i)); i++)
     consider(&next, prev, target);
   return next;
 }

@@ -62,6 +62,7 @@ void ph__peer_drop(ph_hub *h, ph_peer *p) {
   all->slots--;
   PH_EACH(ph_peer, last, &all->all, all)
     if (last->slot == all->slots) last->slot = p->slot;
+  ph_bytes_unref(h->env, p->unreached);
   ph_free(h->env, p->name);
   ph_free(h->env, p);
   ph__cluster_unstored(h);

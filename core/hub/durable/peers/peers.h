@@ -107,6 +107,7 @@ typedef struct ph_peer { /* a member of the hub, present or past; or this node *
   ph_status status;  /* as last heard */
   ph_member *member; /* NULL: it is absent */
   char *name;
+  ph_bytes *unreached;   /* the targets of `join` that it needs: see absence.c; NULL: none */
   uint32_t slot;         /* peers are numbered densely */
   uint64_t run;          /* rises when it is lost: what it has promised in memory may be gone */
   uint64_t generation;   /* when messages to it may last have been lost or ignored */

@@ -38,10 +38,11 @@ typedef struct sc {
   char name[16]; /* the same as text */
   int replicas_lost, majority_lost, conflicts; /* calls of the hook `state_lost`, on all nodes */
   int errors;                                  /* lines of that level in their logs */
-  ph_list handles;                             /* sc_handle.list */
+  const char *seeds; /* the nodes that each `join` list names; NULL: all */
+  ph_list handles;   /* sc_handle.list */
 } sc;
 
-/* ---- Nodes. The `join` list of each node names all others. */
+/* ---- Nodes. The `join` list of each node names all others, or sc.seeds. */
 
 sc *sc_apart(int nodes, const char *strategy, sc_storage storage); /* nobody has joined yet */
 sc *sc_new(int nodes, const char *strategy, sc_storage storage);   /* all are in one view */

@@ -151,6 +151,50 @@ static void half_of_the_join_list_founds_only_if_the_operator_says_so(void **sta
   }
 }
 
+/* The nodes have never met those of the other side. */
+static sc *split_from_the_start(const char *seeds, const char *sides, uint32_t founding_size) {
+  sc *s = sc_apart(5, SC_DEFAULT, SC_MEMORY);
+  s->seeds = seeds;
+  sc_crash(s, "01234");
+  sc_partition(s, sides);
+  sc_restart(s, "01234");
+  for (int i = 0; i < 5; i++) s->w->n[i].hub->cfg.founding_size = founding_size;
+  want_cluster(s, "01234");
+  return s;
+}
+
+static void nodes_outside_the_join_list_make_no_majority(void **state) {
+  (void)state;
+  static const struct {
+    const char *seeds, *sides, *founders;
+  } cases[] = {{"01", "02|134", ""},    {"34", "03|124", ""},   {"0", "01|234", "01"},
+               {"012", "01|234", "01"}, {"0123", "01|234", ""}, {"01234", "01|234", "234"}};
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (uint32_t size = 0; size <= 2; size += 2) {
+      sc *s = split_from_the_start(cases[i].seeds, cases[i].sides, size);
+      for (int node = 0; node < 5; node++)
+        assert_int_equal(has_roster(s, node), strchr(cases[i].founders, '0' + node) != NULL);
+      sc_heal(s);
+      sc_await_view(s, "01234");
+      sc_start(s, 4);
+      sc_count_to(s, 0, 0, 1);
+      assert_int_equal(s->conflicts + s->errors, 0);
+      sc_free(s);
+    }
+  }
+}
+
+static void a_stale_seed_is_forgotten_at_any_member(void **state) {
+  (void)state;
+  sc *s = split_from_the_start("01", "0234|1", 0);
+  sc_crash(s, "1");
+  assert_false(has_roster(s, 0));
+  sc_forget(s, 4, "1");
+  want_cluster(s, "4");
+  assert_true(has_roster(s, 0));
+  sc_free(s);
+}
+
 /* The partition outlasts the time for which the majority counts its lost members. */
 static void of_a_partition_only_the_majority_founds_whatever_the_founding_size(void **state) {
   (void)state;
@@ -420,6 +464,8 @@ int main(void) {
       cmocka_unit_test(a_cluster_founded_by_timeout_gives_way_and_keeps_its_state),
       cmocka_unit_test(a_node_that_restarts_while_it_is_cut_off_founds_no_cluster),
       cmocka_unit_test(half_of_the_join_list_founds_only_if_the_operator_says_so),
+      cmocka_unit_test(nodes_outside_the_join_list_make_no_majority),
+      cmocka_unit_test(a_stale_seed_is_forgotten_at_any_member),
       cmocka_unit_test(of_a_partition_only_the_majority_founds_whatever_the_founding_size),
       cmocka_unit_test(crashes_that_are_far_apart_do_not_add_up),
       cmocka_unit_test(a_minority_does_not_replace_a_founder_whose_roster_it_has_missed),

@@ -140,6 +140,23 @@ static void a_minority_never_switches(void **state) {
   sc_free(s);
 }
 
+/* Each side has one of the two seeds, and has never met the other side in this run. */
+static void nodes_outside_the_join_list_make_no_majority_for_the_switch(void **state) {
+  (void)state;
+  sc *s = with_a_count(5, SC_MEMORY);
+  s->seeds = "01";
+  sc_partition(s, "02|134");
+  hs_ms(s->w, MINUTE_MS);
+  replace(s, "01234", NEW);
+  hs_ms(s->w, GIVEN_UP_MS);
+  for (int node = 0; node < 5; node++) assert_int_equal(voters(s, node), 0);
+  sc_heal(s);
+  sc_await_view(s, "01234");
+  hs_ms(s->w, 2 * MINUTE_MS);
+  assert_int_equal(voters(s, 0), 5);
+  sc_free(s);
+}
+
 static void a_fork_that_cannot_be_merged_is_reported_and_delays_the_switch_no_longer(void **state) {
   (void)state;
   sc *s = with_a_fork(SC_ALWAYS);
@@ -213,6 +230,7 @@ int main(void) {
       cmocka_unit_test(forked_directories_are_merged_before_the_switch),
       cmocka_unit_test(the_switch_waits_while_any_member_misses_a_node),
       cmocka_unit_test(a_minority_never_switches),
+      cmocka_unit_test(nodes_outside_the_join_list_make_no_majority_for_the_switch),
       cmocka_unit_test(a_fork_that_cannot_be_merged_is_reported_and_delays_the_switch_no_longer),
       cmocka_unit_test(a_node_that_has_missed_the_switch_reports_its_fork),
       cmocka_unit_test(a_node_that_was_only_down_during_the_switch_reports_nothing),
