@@ -94,6 +94,7 @@ end
 ---@return string? problem
 function passes.run(input)
   assert(not core.node_started(), "the hub of a check must not reach a cluster")
+  if input.given.values then core.show_values() end
   local result, problem
   do
     local _ <close> = sandbox.enter(input.given.values == true) -- which mutes all output
