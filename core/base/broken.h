@@ -209,6 +209,7 @@
     "a fork is lost silently") \
   X(SWITCH_MISSED_OLD, "a node of 0.9.0 that has missed the switch keeps its id", \
     "a fork is lost silently") \
+  X(SWITCH_TWICE, "nobody compares the ids of two switches", "a fork is lost silently") \
   X(CLUSTER, "members of different clusters admit each other", "a cluster loses its child") \
   X(CHOICE, "a new node enters the first of two clusters that greets it", \
     "a rolling restart loses all states") \

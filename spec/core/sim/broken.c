@@ -207,6 +207,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_SWITCH_FORKS] =
         TEST(SWITCH, a_fork_that_cannot_be_merged_is_reported_and_delays_the_switch_no_longer),
     [PH_BREAK_SWITCH_MISSED] = TEST(SWITCH, a_node_that_has_missed_the_switch_reports_its_fork),
+    [PH_BREAK_SWITCH_TWICE] = TEST(SWITCH, a_switch_on_both_sides_is_reported_once),
     [PH_BREAK_SWITCH_MISSED_OLD] =
         TEST(SWITCH, an_old_node_that_has_missed_the_switch_returns_as_a_new_member),
     [PH_BREAK_CLUSTER] = TEST(FOUNDING, two_established_clusters_refuse_each_other),

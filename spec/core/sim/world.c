@@ -535,6 +535,9 @@ static void on_log(void *ctx, hs_node *n, int level, const char *line) {
   if (s->trace) sim_say(s, n->host, "| %s", line);
   if (level == PH_LOG_ERROR && strstr(line, "most members are gone for good"))
     s->majority_lost = true;
+  /* Simulated nodes keep their lost peers, so only one side of a partition switches to a roster. */
+  if (level == PH_LOG_ERROR && strstr(line, "each took itself for the majority"))
+    sim_fail(s, "node %d logs: %s", n->host, line);
   /* No simulated node sends anything malformed. */
   if (level <= PH_LOG_WARN && strstr(line, ph_err_text(PH_EMALFORMED)))
     sim_fail(s, "node %d logs: %s", n->host, line);

@@ -7,6 +7,7 @@
  *  1. The switch waits for lost members, which may still be writing, and then for the merges.
  *  2. A node that votes for it reports the forks that could not be merged.
  *  3. A node that has missed it reports the copies that no other node has accounted for.
+ *  4. If both sides of a partition have switched, one of them reports a loss when they meet.
  *
  * To report a copy, its node makes it a contested import: see tidy_import in store/retention.c. */
 #include "hub/durable/membership/private.h"
@@ -126,6 +127,33 @@ bool ph__has_missed_switch(const ph_hub *h, const ph_peer *p, const ph_status *s
   bool is_behind = s->cluster == h->durable.cluster.id && s->roster < h->durable.roster.number;
   bool is_old = ph__runs_before(p->member, PH_RELEASE_0_10) && !PH_BROKEN(SWITCH_MISSED_OLD);
   return is_old && is_in_old_mode && is_behind && ph__is_strict(h) && !p->voter;
+}
+
+/* ---- Two switches
+ *
+ * The id of a switch is the number of its roster, followed by a digest of the members. So competing
+ * proposers derive the same id. Later rosters inherit it, until one is empty. */
+
+enum { NUMBER_BITS = 24, DIGEST_BITS = 24 };
+
+uint64_t ph__switch_id(uint64_t number, const ph_buf *members) {
+  if (number >> NUMBER_BITS) return 0;
+  uint64_t digest = ph_hash(ph_buf_at(members), ph_buf_size(members), 0);
+  return number << DIGEST_BITS | digest >> (64 - DIGEST_BITS);
+}
+
+/* The node with the lower id reports, and takes the other id so that it reports only once. */
+void ph__compare_switches(ph_hub *h, const ph_status *theirs) {
+  const ph_roster *own = &h->durable.roster;
+  bool has_lower_id = own->switch_id && own->switch_id < theirs->switch_id;
+  if (!has_lower_id || theirs->cluster != h->durable.cluster.id || PH_BROKEN(SWITCH_TWICE)) return;
+  /* A node that has missed a rollback has missed the empty roster before the next switch too. */
+  bool may_follow_rollback = theirs->switch_id >> DIGEST_BITS > own->number + 1;
+  if (may_follow_rollback) return;
+  ph__report_two_switches(h);
+  ph__roster_take_switch_id(h, theirs->switch_id);
+  ph__cluster_unstored(h);
+  ph__peers_signal(h, PH_SIGNAL_ANNOUNCE);
 }
 
 /* ---- The way back */

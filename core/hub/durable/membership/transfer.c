@@ -240,6 +240,7 @@ static void finish(ph_hub *h, ph_peer *source, uint64_t refounded, ph_buf *membe
     h->durable.founding.hasty = hasty;
     h->durable.founding.is_newcomer = true;
   }
+  ph__roster_take_switch_id(h, source->status.switch_id);
   ph__roster_install(h, roster, refounded, members);
   ph__peer_request_pull(source); /* claims that were made during the transfer were ignored here */
   ph__peers_sweep(h);

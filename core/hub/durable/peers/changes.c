@@ -223,9 +223,14 @@ void ph__roster_replace(ph_hub *h, uint64_t number, uint64_t refounded, ph_buf *
   roster->number = number;
   roster->refounded = refounded;
   ph_buf_swap(&roster->members, members);
+  if (ph__ids_count(&roster->members) == 0) roster->switch_id = 0;
   roster->promised = (ph_ballot){0};
   add_unknown_voters(h);
   mark_voters(h);
+}
+
+void ph__roster_take_switch_id(ph_hub *h, uint64_t id) {
+  h->durable.roster.switch_id = id;
 }
 
 void ph__roster_promise(ph_hub *h, ph_ballot ballot) {

@@ -55,6 +55,7 @@ void ph__durable_closes(ph_hub *h);
 /* ---- The roster */
 /* Ends the promise, and leaves the previous members in `members`. */
 void ph__roster_replace(ph_hub *h, uint64_t number, uint64_t refounded, ph_buf *members);
+void ph__roster_take_switch_id(ph_hub *h, uint64_t id);
 void ph__roster_promise(ph_hub *h, ph_ballot ballot);
 void ph__roster_enter_transfer(ph_hub *h, ph_transfer_kind kind);
 int ph__r_stored_roster(ph_hub *h, ph_reader *r) PH_MUST_CHECK;

@@ -57,6 +57,7 @@ typedef struct ph_status {
   uint64_t previous;         /* the cluster that it has left for this one; 0: none */
   uint64_t roster;           /* the number of the roster that it has installed; 0: none */
   uint64_t counter, digest;  /* of its epochs, and of its table */
+  uint64_t switch_id;        /* see ph_roster */
   uint64_t flags;
   uint64_t horizon; /* of its imports: see store/imports.h */
   uint32_t zone;    /* see zones.h */

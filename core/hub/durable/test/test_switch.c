@@ -222,6 +222,82 @@ static void an_old_node_that_has_missed_the_switch_returns_as_a_new_member(void 
   sc_free(s);
 }
 
+/* ---- Two switches */
+
+/* The real 0.9.0 does that after ten minutes, even without a majority. */
+static void give_up_lost_peers(ph_hub *h) {
+  PH_EACH_SAFE(ph_peer, p, &h->durable.peers.all, all)
+    if (ph__is_lost(p)) ph__peer_drop(h, p);
+  ph__cluster_unstored(h);
+}
+
+/* No `join` list names the other side, and each side has given the other one up. */
+static sc *with_two_rosters(sc_storage storage) {
+  sc *s = with_a_count(4, storage);
+  s->seeds = "";
+  sc_partition(s, "02|13");
+  hs_ms(s->w, MINUTE_MS);
+  sc_count_to(s, 0, 1, 3);
+  sc_count_to(s, 1, 1, 10);
+  hs_ms(s->w, MINUTE_MS);
+  for (int node = 0; node < 4; node++) give_up_lost_peers(s->w->n[node].hub);
+  replace(s, "0123", NEW);
+  hs_ms(s->w, GIVEN_UP_MS);
+  for (int node = 0; node < 4; node++) assert_int_equal(voters(s, node), 2);
+  return s;
+}
+
+static uint64_t lost_states(sc *s) {
+  uint64_t sum = 0;
+  for (int node = 0; node < s->w->count; node++) sum += s->w->n[node].hub->stats.lost_states;
+  return sum;
+}
+
+static void restart_all(sc *s) {
+  sc_crash(s, "0123");
+  start_as(s, "0123", NEW);
+}
+
+static void a_switch_on_both_sides_is_reported_once(void **state) {
+  static const char *const replaced[] = {"", "0", "1"}; /* which raises that side's number */
+  (void)state;
+  for (size_t i = 0; i < sizeof replaced / sizeof *replaced; i++) {
+    sc *s = with_two_rosters(SC_ALWAYS);
+    replace(s, replaced[i], NEW);
+    restart_all(s);
+    assert_int_equal(s->majority_lost, 0);
+    sc_heal(s);
+    sc_await_view(s, "0123");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(s->majority_lost, 2);
+    assert_int_equal(lost_states(s), 2);
+    restart_all(s);
+    hs_ms(s->w, SC_SILENCE_MS);
+    for (int node = 0; node < 4; node++) assert_int_equal(voters(s, node), 4);
+    assert_true(sc_read(s, 0, SC_PATIENCE_MS) > 0);
+    assert_int_equal(s->majority_lost, 2);
+    sc_free(s);
+  }
+}
+
+static void a_node_that_has_missed_a_rollback_and_the_next_switch_reports_nothing(void **state) {
+  (void)state;
+  sc *s = with_a_count(5, SC_ALWAYS);
+  replace(s, "01234", NEW);
+  uint64_t first = s->w->n[4].hub->durable.roster.switch_id;
+  sc_crash(s, "4");
+  replace(s, "3", OLD);
+  assert_int_equal(voters(s, 0), 0);
+  replace(s, "3", NEW);
+  hs_ms(s->w, GIVEN_UP_MS);
+  assert_true(first > 0 && s->w->n[0].hub->durable.roster.switch_id > first);
+  start_as(s, "4", NEW);
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_count_to(s, 4, 1, 2);
+  assert_no_report(s);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(the_rule_begins_with_the_last_node_and_ends_on_a_rollback),
@@ -235,6 +311,8 @@ int main(void) {
       cmocka_unit_test(a_node_that_has_missed_the_switch_reports_its_fork),
       cmocka_unit_test(a_node_that_was_only_down_during_the_switch_reports_nothing),
       cmocka_unit_test(an_old_node_that_has_missed_the_switch_returns_as_a_new_member),
+      cmocka_unit_test(a_switch_on_both_sides_is_reported_once),
+      cmocka_unit_test(a_node_that_has_missed_a_rollback_and_the_next_switch_reports_nothing),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
