@@ -105,6 +105,8 @@ int ph_cluster_command(ph_cluster *c, uint32_t type, uint64_t a, uint64_t b, con
                        size_t n);
 /* Is a node of that name a member, or remembered as lost? */
 bool ph_cluster_has_heard_of(ph_cluster *c, const char *name, size_t n);
+/* True from a disconnect, by either side, until a connect. */
+bool ph_cluster_is_disconnected(ph_cluster *c, const char *name, size_t n);
 /* Do two nodes have a direct link, as far as this node knows? Either may be this node. */
 bool ph_cluster_are_linked(ph_cluster *c, const char *a, const char *b);
 /* Have others had to pass on the messages for this member for a while? */

@@ -32,6 +32,11 @@ int ph__disconnect(ph_cluster *c, const char *name, size_t n) {
   return 0;
 }
 
+bool ph_cluster_is_disconnected(ph_cluster *c, const char *name, size_t n) {
+  const ph__node *node = ph__node_find(c, name, n);
+  return node && node->disconnected;
+}
+
 void ph__disconnected(ph__node *node) {
   if (node->link) return; /* someone has connected meanwhile */
   node->disconnected = true;

@@ -43,6 +43,13 @@ describe("the founding of a cluster", function()
     assert.truthy(assert(order(cluster[2], "right")).left)
   end)
 
+  it("does not undo a disconnect while it waits for that seed", function()
+    local cluster <close> = start { { 1, 2 }, { 1, 2 } }
+    cluster[1]:run(function(other) assert(require "phub".node.disconnect(other)) end, name(2))
+    cluster:sleep(1000)
+    for i, node in ipairs(cluster) do assert_waits_for(3 - i, node) end
+  end)
+
   for _, seeds in ipairs { { 1 }, { 1, 2 } } do
     it(("goes on after the crash of one of %d seeds, however long ago"):format(#seeds), function()
       local cluster <close> = start { seeds, seeds, seeds }
