@@ -392,15 +392,18 @@ static void disks_fail(outages *o) {
   for (int k = 0; power && k < o->w->count; k++) crash(o, k);
 }
 
-/* From rest. It comes back all the same, with what it has started. */
+/* From rest. It comes back all the same, with what it has started. With a roster, the survivor of
+ * two nodes has no majority, and comes to rest only once the other is forgotten. */
 static void is_forgotten(outages *o) {
   int i = some(o, is_up);
+  bool loses_majority = o->w->count == 2 && !o->w->releases_behind;
   crash(o, i);
   run(o, 4000);
-  come_to_rest(o);
+  if (!loses_majority) come_to_rest(o);
   TELL(o->s, i, "is forgotten");
   const char *name = o->w->n[i].name;
   assert_int_equal(ph_node_forget(&o->w->n[some(o, is_up)].node, name, strlen(name)), 0);
+  come_to_rest(o);
   o->calm = true;
   run(o, 100);
   hs_ms(o->w, 90000);
