@@ -96,9 +96,17 @@ static void mark_orphans(const ph_hub *h, const ph_reg *reg, const ph_copy *in_u
   }
 }
 
+/* A lazy node may lose a tombstone in a crash, and return with the value before it. */
+static void drop_deleted(ph_hub *h, ph_reg *reg) {
+  const ph_claim *last = ph__highest_committed(reg);
+  ph_copy *c = last && last->flags & PH_CLAIM_DELETED ? ph__copy_find(reg, last->epoch) : NULL;
+  if (c && c->kind == PH_COPY_VALUE) ph__copy_drop(h, c);
+}
+
 void ph__copies_tidy(ph_hub *h, ph_reg *reg, const ph_copy *in_use) {
   /* Until the view is agreed on, a later start that inherits the state may be unknown. */
   bool knows_starts = h->durable.roster.number && (h->view.agreed || reg->writer);
+  if (ph__roster_size(h)) drop_deleted(h, reg);
   if (!ph__roster_size(h)) mark_orphans(h, reg, in_use);
   if (knows_starts && !ph__roster_size(h)) drop_unknown(h, reg);
   if (knows_starts && !ph__roster_size(h) && !PH_BROKEN(ENDED_STATES)) drop_ended(h, reg);

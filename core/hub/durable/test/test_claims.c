@@ -258,6 +258,24 @@ static void a_claim_asks_again_for_a_state_that_never_comes(void **state) {
   sc_free(s);
 }
 
+/* The purge would drop the value too, but only with a majority, and 15 s later at best. */
+static void a_lazy_node_that_loses_a_tombstone_drops_the_value(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_DEFAULT, SC_INTERVAL);
+  sc_found(s);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 3);
+  hs_ms(s->w, 2000);
+  assert_true(ph__has_copy(hs_row(s->w, 1, s->id)));
+  assert_true(sc_call(s, 0, SC_FINISH, 1000) >= 0);
+  sc_crash(s, "1");
+  sc_restart(s, "1");
+  hs_ms(s->w, 3000);
+  const ph_row *r = hs_row(s->w, 1, s->id);
+  assert_false(r && ph__has_copy(r));
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_reply_waits_for_the_second_node),
@@ -275,6 +293,7 @@ int main(void) {
       cmocka_unit_test(a_claim_gets_the_copy_of_another_owner_with_the_same_counter),
       cmocka_unit_test(a_state_crosses_a_narrow_link_once_each_way),
       cmocka_unit_test(a_claim_asks_again_for_a_state_that_never_comes),
+      cmocka_unit_test(a_lazy_node_that_loses_a_tombstone_drops_the_value),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
