@@ -89,7 +89,8 @@ static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
   bool differs = !had_state || ph__narrow_patch(own->state, x->state, &w->head, &w->tail);
   if (!differs && x->changes.n == 0) return 0;
   ph_bytes *lineage = NULL;
-  bool marks = !w->in_lineage && !x->restores && ph__roster_size(h) == 0;
+  bool is_in_old_mode = !w->had_voters || ph__roster_size(h) == 0; /* at the claim, or now */
+  bool marks = !w->in_lineage && !x->restores && is_in_old_mode;
   if (marks && extend_lineage(w, NULL, &lineage)) return PH_ENOMEM;
   int changed = ph__copy_update(h, own, differs ? x->state : (ph_key){0}, x->changes);
   if (changed <= 0) {

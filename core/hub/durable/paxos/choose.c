@@ -266,7 +266,16 @@ static void prefer_later_import(choice *x) {
   if (!is_accounted_for && ph__copy_compare(import, x->base) > 0) x->base = import;
 }
 
+/* A rollback brings the old mode back, in which any copy includes one without changes. So all
+ * writes between a switch and the next rollback count as one change, which the epochs order. */
+static void add_roster_change(choice *x) {
+  const ph_durable *d = &x->h->durable;
+  if (ph__quorum_size(x->h)) return;
+  ph__lineage_add_change(&x->lineage, (ph_epoch){1, d->cluster.id, d->roster.switch_id});
+}
+
 static void settle(choice *x) {
+  if (x->strict) add_roster_change(x);
   if (x->base && !x->strict) ph__lineage_after(x->base, &x->lineage);
   ph__lineage_keep_last_change(&x->lineage, x->w->epoch.counter);
   x->strict ? settle_strict(x) : settle_all(x);
@@ -452,6 +461,7 @@ static int take_over(choice *x) {
    * mark only when all changes are committed. */
   bool has_changes = w->own && w->dirty && (!w->own->wake_at || w->unstored);
   w->in_lineage = !x->strict && (imports || has_changes);
+  w->had_voters = x->strict;
   if (w->in_lineage) ph__lineage_add_change(&x->lineage, w->epoch);
   if ((!x->base && !fresh) || collect_forks(x, &forks) ||
       ph__lineage_pack(h->env, &x->lineage, &lineage)) {

@@ -116,6 +116,7 @@ struct ph_writer { /* ph_handle.impl */
   bool awaits_second : 1;
   bool sends_lineage : 1; /* it has changed */
   bool in_lineage : 1;    /* the lineage records a change under this epoch */
+  bool had_voters : 1;    /* its claim was decided under a roster */
   bool dirty : 1;         /* a change is not committed yet */
   bool unstored : 1;      /* the last write has reached no disk */
   bool synced : 1;        /* the disk here has had its turn with the write under way, or will */

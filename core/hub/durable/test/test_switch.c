@@ -222,6 +222,49 @@ static void an_old_node_that_has_missed_the_switch_returns_as_a_new_member(void 
   sc_free(s);
 }
 
+/* ---- Rollbacks, after which the child does not write again */
+
+static void writes_under_a_roster_survive_a_partition_after_a_rollback(void **state) {
+  (void)state;
+  sc *s = with_a_count(3, SC_MEMORY);
+  replace(s, "0120", NEW);
+  sc_count_to(s, 0, 1, 10);
+  replace(s, "2", OLD);
+  sc_partition(s, "01|2");
+  sc_await_view(s, "2");
+  sc_count_to(s, 2, 0, 3);
+  meet_again(s);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 10 + 3);
+  assert_int_equal(s->conflicts, 0);
+  sc_free(s);
+}
+
+/* The writes are under a claim from before the switch, or under a later one. Node 3 is not
+ * in the pair. */
+static void a_fork_that_has_missed_the_switch_and_the_rollback_is_merged(void **state) {
+  static const char *const replaced[] = {"", "0"};
+  (void)state;
+  for (size_t i = 0; i < sizeof replaced / sizeof *replaced; i++) {
+    sc *s = with_a_count(4, SC_ALWAYS);
+    sc_partition(s, "023|1");
+    sc_await_view(s, "1");
+    sc_count_to(s, 1, 1, 3);
+    replace(s, "023", NEW);
+    hs_ms(s->w, GIVEN_UP_MS);
+    assert_int_equal(voters(s, 0), 3);
+    replace(s, replaced[i], NEW);
+    sc_count_to(s, 0, 1, 10);
+    replace(s, "3", OLD);
+    assert_int_equal(voters(s, 0), 0);
+    sc_heal(s);
+    sc_await_view(s, "0123");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 10 + 3);
+    assert_no_report(s);
+    sc_free(s);
+  }
+}
+
 /* ---- Two switches */
 
 /* The real 0.9.0 does that after ten minutes, even without a majority. */
@@ -311,6 +354,8 @@ int main(void) {
       cmocka_unit_test(a_node_that_has_missed_the_switch_reports_its_fork),
       cmocka_unit_test(a_node_that_was_only_down_during_the_switch_reports_nothing),
       cmocka_unit_test(an_old_node_that_has_missed_the_switch_returns_as_a_new_member),
+      cmocka_unit_test(writes_under_a_roster_survive_a_partition_after_a_rollback),
+      cmocka_unit_test(a_fork_that_has_missed_the_switch_and_the_rollback_is_merged),
       cmocka_unit_test(a_switch_on_both_sides_is_reported_once),
       cmocka_unit_test(a_node_that_has_missed_a_rollback_and_the_next_switch_reports_nothing),
   };
