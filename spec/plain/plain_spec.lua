@@ -61,6 +61,8 @@ describe("the generator of plain programs", function()
     assert.is_true(codes.may_return("phub.drain", "undrained"))
     assert.is_false(codes.may_return("phub.drain", "timeout"))
     assert.is_false(codes.may_return("phub.get_pid", "no_child"))
+    assert.is_true(codes.may_return("phub.call", "invalid_child_spec", { message = "it cannot become durable" }))
+    assert.is_false(codes.may_return("phub.call", "invalid_child_spec", { message = "start: a list expected" }))
   end)
 
   it("uses every entry within 100 seeds", function()

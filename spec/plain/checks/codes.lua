@@ -54,8 +54,14 @@ local LISTS = {
 
 local codes = {}
 
-function codes.may_return(name, code)
+-- A program may name a static child, a supervisor, or a server that has used process.save, by a durable spec.
+local function is_refused_conversion(code, err)
+  return code == "invalid_child_spec" and err.message:find("cannot become durable", 1, true) ~= nil
+end
+
+function codes.may_return(name, code, err)
   local list = LISTS[name] or ""
+  if list == MESSAGES and is_refused_conversion(code, err) then return true end
   return list == ANY or code == "not_alive" or (" " .. list .. " "):find(" " .. code .. " ", 1, true) ~= nil
 end
 

@@ -36,7 +36,7 @@ function calls.make(name, limit, ...)
   end
   local code = value == nil and err ~= nil and tostring(type(err) == "table" and err.code or err)
   report.trace("%s %s -> %s", caller, name, code or report.brief(value))
-  if code and not codes.may_return(name, code) then report.fail("%s gives %s", name, code) end
+  if code and not codes.may_return(name, code, err) then report.fail("%s gives %s", name, code) end
   if is_late(call) then report_late(call) end
   return value
 end
