@@ -170,7 +170,7 @@ c:add(there()):eval(LIST, 3, { a = "old", c = "new" })
 listed(new_client, "a=old", "a child that was stopped here stays so when a node comes there")
 c:stop()
 
--- The others have gone on without a node that stood still.
+-- A stalled node resumes after the others have taken over its children.
 c = cluster.start(3)
 c:settle()
 expect(c[1]:eval(START, "a", 60), 60, "started")

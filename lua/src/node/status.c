@@ -68,7 +68,7 @@ void lph_status_free(lph_status *s) {
   ph_free(ctx->env, s);
 }
 
-/* status_start(address, token or nil, ms that Lua may stand still, fn): fn(number, path) for
+/* status_start(address, token or nil, ms that Lua may be stalled, fn): fn(number, path) for
  * each request, from the loop: it must not wait */
 static int status_start(lua_State *L) {
   lph_ctx *ctx = lph_get(L);

@@ -1,5 +1,5 @@
 /* Values as one readable line: for logs, for errors that are printed, and in the place of an error
- * value that cannot travel. Arguments and states go through describe.h instead. */
+ * value that cannot be serialised. Arguments and states go through describe.h instead. */
 #include <stdio.h>
 #include <string.h>
 
