@@ -5,7 +5,6 @@ local callable = require "phub.internal.callable"
 local closing = require "phub.internal.closing"
 local core = require "phub.core"
 require "phub.internal.error"
-local program = require "phub.internal.program"
 local senders = require "phub.internal.senders"
 
 ---@class phub.future.object
@@ -43,7 +42,7 @@ end
 ---@return phub.future.object
 function future.new(mistake)
   if type(mistake) == "function" then
-    program.advise(program.place(), "future.new never calls a function: complete the future with :resolve or :reject")
+    error("bad argument #1 to 'new' (it never calls a function: complete the future with :resolve or :reject)", 2)
   end
   return core.future_new()
 end
@@ -226,11 +225,13 @@ function future.await(f, err)
   return nil, core.error("invalid_argument", "a future expected, got " .. type(f))
 end
 
--- True for a single future, or for futures by name. Both count as an empty list.
+-- True for a single future, and for a table with a future outside its list part, for which nothing would wait.
 local function hides_futures(list)
   if getmetatable(list) == Future then return true end
+  local length = #list
   for key, value in core.unordered_next, list do
-    if type(key) == "string" and getmetatable(value) == Future then return true end
+    local is_listed = math.type(key) == "integer" and key >= 1 and key <= length
+    if not is_listed and getmetatable(value) == Future then return true end
   end
   return false
 end
@@ -239,8 +240,8 @@ local function check_list(list, name)
   if type(list) ~= "table" then
     error(("bad argument #1 to '%s' (list of futures expected, got %s)"):format(name, type(list)), 3)
   end
-  if #list == 0 and hides_futures(list) then
-    program.advise(program.place(), "future.%s takes a list, as in { a, b }, so it has waited for nothing", name)
+  if hides_futures(list) then
+    error(("bad argument #1 to '%s' (list of futures expected, as in { a, b }, without names or gaps)"):format(name), 3)
   end
   for i = 1, #list do
     if getmetatable(list[i]) ~= Future then

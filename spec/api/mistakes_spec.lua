@@ -297,6 +297,20 @@ describe("a message names", function()
     assert(start(id, "again", "start"):format())]])
 end)
 
+describe("a certain mistake is an error", function()
+  raises("a function for future.new", "never calls", "phub.future.new(function(resolve) resolve(1) end) --!")
+  for name, list in pairs {
+    ["futures by name"] = "{ price = phub.future.new() }",
+    ["futures by number"] = "{ [4711] = phub.future.new() }",
+    ["a named future beside a list"] = "{ phub.future.new(), price = phub.future.new() }",
+    ["a future in place of a list"] = "phub.future.new()",
+  } do
+    raises(name .. " for future.all", "'all' %(list of futures expected", ("phub.future.all(%s, 1) --!"):format(list))
+    raises(name .. " for future.any", "'any' %(list of futures expected", ("phub.future.any(%s, 1) --!"):format(list))
+  end
+  is_quiet("but not an empty list of futures", "phub.future.all {} phub.future.all(table.pack())")
+end)
+
 describe("what is legal, but hardly meant, gets a warning", function()
   local ACTORS = [[
     local actor = require "phub.actor"
@@ -311,11 +325,6 @@ describe("what is legal, but hardly meant, gets a warning", function()
 
   warns("another timeout in seconds", "shutdown_timeout is in milliseconds", [[
     phub.stop(hub) phub.node.start { name = "a@127.0.0.1", shutdown_timeout = 10 } --!]])
-
-  warns("a function for future.new", "never calls", "phub.future.new(function(resolve) resolve(1) end) --!")
-  warns("futures by name", "future.all takes a list", "phub.future.all { price = phub.future.new() } --!")
-  warns("a future in place of a list", "future.all takes a list", "phub.future.all(phub.future.new()) --!")
-  is_quiet("but not an empty list of futures", "phub.future.all {} phub.future.all(table.pack())")
 
   it("nil as the function of phub.run", function()
     local _, lines, place = run 'require "phub".process.spawn(os.exit, 0)\nrequire "phub".run(mian) --!'
