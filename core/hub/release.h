@@ -16,6 +16,9 @@ bool ph_hub_has_members_before(const ph_hub *h, uint64_t release);
 /* The same for the node of that name. */
 bool ph_hub_member_runs_before(ph_hub *h, const char *name, size_t n, uint64_t release);
 
+/* True if such a node is reachable, or has a storage and was seen to go down. */
+bool ph_hub_expects_members_before(const ph_hub *h, uint64_t release);
+
 /* The hub refuses nodes of earlier releases, and its greeting makes other nodes refuse them too. */
 uint64_t ph_hub_oldest_admitted(const ph_hub *h);
 

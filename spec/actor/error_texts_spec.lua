@@ -15,9 +15,13 @@ local BODY = [[
 ]]
 
 -- The errors of 0.9.0 quote, and note nothing.
-local AS_0_9 = 'require "phub.core".show_values() require "phub.core".set_error_quoting(nil)'
+local AS_0_9 = [[
+  require "phub.core".show_values()
+  require "phub.core".set_error_quoting(nil)
+  require "phub.once.replay.rules".of = function() return 9 end
+]]
 local DEV = 'require "phub.core".show_values()'
-local BESIDE_0_9 = 'require "phub.internal.release".has_members_before = function() return true end'
+local BESIDE_0_9 = 'require "phub.internal.release".expects_members_before = function() return true end'
 
 local function quotes(text) return select(2, text:gsub("sesame", "")) end
 

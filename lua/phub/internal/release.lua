@@ -17,6 +17,10 @@ release.has_members_before = core.has_members_before
 ---@type fun(hub: string, since: phub.release, node: string): boolean
 release.member_runs_before = core.member_runs_before
 
+--- True if such a node is reachable or is expected back.
+---@type fun(hub: string, since: phub.release): boolean
+release.expects_members_before = core.expects_members_before
+
 --- Makes the hub refuse nodes of releases before `since` from now on. Call it before storing what they would misread.
 --- False, without an effect, while such a node is reachable or is expected back, or while this node has no quorum or
 --- has not met its cluster.

@@ -31,11 +31,15 @@ static bool misses_peer_before(const ph_hub *h, uint64_t release) {
   return false;
 }
 
+bool ph_hub_expects_members_before(const ph_hub *h, uint64_t release) {
+  if (ph_hub_refuses_before(h, release)) return false;
+  return ph_hub_has_members_before(h, release) || misses_peer_before(h, release);
+}
+
 bool ph_hub_require_release(ph_hub *h, uint64_t release) {
   PH_ASSERT(release <= PH_RELEASE);
   if (ph_hub_refuses_before(h, release)) return true;
-  if (!knows_cluster(h) || ph_hub_has_members_before(h, release)) return false;
-  if (misses_peer_before(h, release)) return false;
+  if (!knows_cluster(h) || ph_hub_expects_members_before(h, release)) return false;
   ph__refuse_before(h, release);
   return true;
 }

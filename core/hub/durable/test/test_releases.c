@@ -39,8 +39,10 @@ static void a_required_release_is_stored(void **state) {
   sc_await_view(s, "01");
   hs_ms(s->w, SC_SILENCE_MS);
   assert_false(ph_hub_require_release(hub(s, 0), PH_RELEASE)); /* node 2 may return as it is */
+  assert_true(ph_hub_expects_members_before(hub(s, 0), PH_RELEASE));
   sc_forget(s, 0, "2");
   hs_ms(s->w, SC_SILENCE_MS);
+  assert_false(ph_hub_expects_members_before(hub(s, 0), PH_RELEASE));
   assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE));
   hs_ms(s->w, SC_SILENCE_MS);
   sc_crash(s, "01");

@@ -3,9 +3,9 @@
 -- Those of 0.9.0 do. A run may pass such a text to a call or a request, so it keeps the form that it has seen first.
 -- The decision is a note on the run's message, so a replay finds it.
 local core = require "phub.core"
-local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local release = require "phub.internal.release"
+local rules = require "phub.once.replay.rules"
 
 local error_quoting = {}
 
@@ -16,8 +16,8 @@ function error_quoting.current(shows_values)
   local run = self and self.run
   if not run or run.phase == "stepping" then return shows_values end
   local function decide()
-    local meets_0_9 = journal.is_retracing(self, run) or release.has_members_before(self.hub, release.V0_10)
-    return (shows_values or meets_0_9) and "quoted" or "plain"
+    local has_old_rules = rules.of(self, run) < release.V0_10
+    return (shows_values or has_old_rules) and "quoted" or "plain"
   end
   return notes.of_message(self, run, "errors", decide) == "quoted"
 end

@@ -16,6 +16,7 @@ local instances = require "phub.once.base.instance"
 local reads = require "phub.once.replay.reads"
 local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
+local rules = require "phub.once.replay.rules"
 local sleep_log = require "phub.once.replay.sleep_log"
 local values = require "phub.once.base.values"
 
@@ -119,6 +120,7 @@ function journal.begin(self, run)
     error(core.error("too_large", "the message of this callback is too large to be saved"), 0)
   end
   if run.version == 4 then note_beginning(run) end
+  rules.of(self, run) -- a journal without that note is one of an earlier release
   if run.message.timer then run.message.due = core.once_saved_due(self.pid, run.message.timer) end
   self.journal = { head = { message = run.message, version = run.version }, entries = {} }
   self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
