@@ -29,6 +29,21 @@ describe("a form", function()
       { "name=file; filename=f", "\xE9", "text/plain; charset=latin1" }, { "name=blob", "\xE9", "image/png" })))
   end)
 
+  it("is read as browsers write the East Asian charsets", function()
+    for _, case in ipairs {
+      { "EUC-JP", "a%AD%A1%A1%C1%8E%B1%F9%A1%A4%A2", "a①～ｱ纊あ" },
+      { "EUC-JP", "%8F%AB%B1", "é" },
+      { "ISO-2022-JP", "a%1B$B-!!Ay!%1B(J%5C%1B(B%5C", "a①～纊¥\\" },
+      { "GBK", "%80%81%80", "€亐" },
+      { "Big5", "%A4%40%A1%45", "一‧" },
+      { "Big5", "%C6%E8", "あ" },
+      { "EUC-JP", "%A4" }, { "EUC-JP", "%A4a" }, { "ISO-2022-JP", "%1B$B-" }, { "ISO-2022-JP", "%1B" },
+    } do
+      local form = gateway.form(encoded("a=" .. case[2], case[1]))
+      assert.equal(case[3], form and form.a)
+    end
+  end)
+
   it("is refused if its escapes or its text are invalid", function()
     for _, request in ipairs {
       encoded "a=%E9", encoded("a=%E9", "utf-8"), encoded("a=%E9", "latin1//IGNORE"), encoded("a=50%", "latin1"),
