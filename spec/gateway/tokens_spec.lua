@@ -27,6 +27,18 @@ describe("a token", function()
     end
   end)
 
+  it("may have claims that Lua cannot hold, unless they could name another user", function()
+    local function verify(members)
+      local text = ('{"exp":%d,%s}'):format(os.time() + 600, members)
+      local user, err = require "phub.gateway".verify(gateway.jwt(text), gateway.SECRET)
+      return user or err.message
+    end
+    local user = verify [["sub":"ann","name":"\ud83d\ude00 \\ud83d \"1 \ud83d","id":18446744073709551615,"n":[7,1e30] ]]
+    assert.same({ '😀 \\ud83d "1 \u{FFFD}', "18446744073709551615", { 7, 1e30 } }, { user.name, user.id, user.n })
+    assert.matches("sub has half of a character", verify [["sub":"ann\ud83d"]])
+    assert.matches("payload cannot be read: duplicate", verify [["sub":"ann","sub":"bob"]])
+  end)
+
   it("may come from a login whose clock is ahead, but has no times in milliseconds", function()
     local node, now = gateway.run { secret = gateway.SECRET }, os.time()
     assert.is_true(call(node, { nbf = now + 50 }))

@@ -28,7 +28,7 @@ end
 function gateway.jwt(claims, how)
   how = how or {}
   local signed = gateway.base64url(dkjson.encode(how.header or { alg = "HS256" })) .. "." ..
-    gateway.base64url(dkjson.encode(claims))
+    gateway.base64url(type(claims) == "string" and claims or dkjson.encode(claims))
   local mac = hmac.new(how.secret or gateway.SECRET, how.digest or "sha256"):final(signed)
   return signed .. "." .. gateway.base64url(mac)
 end

@@ -18,6 +18,8 @@ local jwt = { MAX_SUB = 100, LACKS_AUDIENCE = "the token's claim %s does not nam
 local MAX_BYTES = 64 << 10
 local MAX_SECONDS = 1e12 -- as milliseconds this is the year 2001, and as seconds the year 33658
 local LEEWAY_SECONDS = 60 -- for a login whose clock is ahead
+local REPLACEMENT = "\u{FFFD}"
+local UNREADABLE = "the token's payload cannot be read: %s"
 
 ---@param text string
 ---@return phub.gateway.jwt?
@@ -31,11 +33,54 @@ function jwt.split(text)
   }
 end
 
+local PLAIN_ESCAPES = { ["\\\\"] = "\\u005c", ['\\"'] = "\\u0022" }
+
+---@param high string
+---@param low string
+---@return string
+local function join_surrogates(high, low)
+  return utf8.char(0x10000 + (tonumber(high, 16) - 0xD800 << 10) + tonumber(low, 16) - 0xDC00)
+end
+
+---@param number string
+---@return string?
+local function quote_large_integer(number)
+  local is_too_large = number:find "^%-?%d+$" and math.type(tonumber(number)) == "float"
+  return is_too_large and '"' .. number .. '"' or nil
+end
+
+--- JSON permits two values that Lua cannot hold, and a claim that the program never reads must not lock its user out.
+--- Half of a surrogate pair becomes U+FFFD. An integer beyond 64 bits becomes the string of its digits, which is exact.
+---@param text string
+---@return string
+---@return boolean has_lost_characters
+local function rewrite_unreadable_values(text)
+  text = text:gsub("\\.", PLAIN_ESCAPES) -- each quote now delimits a string, and each backslash begins an escape
+  text = text:gsub('([^"]*)("?[^"]*"?)', function(outside, quoted)
+    return outside:gsub("%-?%d[%d.eE+-]*", quote_large_integer) .. quoted
+  end)
+  text = text:gsub("\\u([dD][89abAB]%x%x)\\u([dD][c-fC-F]%x%x)", join_surrogates)
+  local repaired, halves = text:gsub("\\u[dD][89a-fA-F]%x%x", REPLACEMENT)
+  return repaired, halves > 0
+end
+
 ---@param part string
 ---@return table  empty if the part is malformed
+---@return string? problem
 function jwt.decode(part)
-  local value = json.decode(core.base64url_decode(part) or "")
-  return type(value) == "table" and value or {}
+  local text = core.base64url_decode(part)
+  if not text then return {}, UNREADABLE:format "it is not base64url" end
+  local value, err = json.decode(text)
+  local has_lost_characters = false
+  if err then
+    text, has_lost_characters = rewrite_unreadable_values(text)
+    value, err = json.decode(text)
+  end
+  if err then return {}, UNREADABLE:format((err.message:gsub("^line %d+, column %d+: ", ""):gsub(" near .*", ""))) end
+  if type(value) ~= "table" then return {}, UNREADABLE:format "it is no JSON object" end
+  local may_name_another_user = has_lost_characters and tostring(value.sub):find(REPLACEMENT)
+  if may_name_another_user then return {}, "the claim sub has half of a character" end
+  return value
 end
 
 ---@param value any

@@ -59,8 +59,8 @@ local function claims_of(text, verifier, now)
   if header.alg ~= "HS256" or not is_signed(parts, verifier.secrets or {}) then
     return nil, "the token is not signed with HS256 and the secret"
   end
-  local claims = jwt.decode(parts.payload)
-  local problem = jwt.check(claims, now) or oidc.check_own_subject(claims.sub)
+  local claims, problem = jwt.decode(parts.payload)
+  problem = problem or jwt.check(claims, now) or oidc.check_own_subject(claims.sub)
   if problem then return nil, problem end
   if verifier.required_audience then
     if not jwt.is_for(claims, verifier.required_audience) then return nil, jwt.LACKS_AUDIENCE:format "aud" end

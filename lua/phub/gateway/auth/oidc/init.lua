@@ -117,9 +117,9 @@ end
 ---@return string? problem
 ---@return boolean? is_temporary
 function oidc.verify(parts, header, now, audience)
-  local claims = jwt.decode(parts.payload)
+  local claims, problem = jwt.decode(parts.payload)
   local trusted = providers[claims.iss]
-  local problem = check(header, claims, trusted and trusted.options, now)
+  problem = problem or check(header, claims, trusted and trusted.options, now)
   if problem then return nil, problem end
   local audience_claim = trusted.options.audience_claim
   if audience and not (jwt.is_for(claims, audience) or jwt.is_for(claims, audience, audience_claim)) then
