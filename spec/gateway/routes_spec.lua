@@ -34,6 +34,28 @@ describe("a route", function()
     }, got)
   end)
 
+  it("describes no content in a 304", function()
+    local connection <close> = node:connect()
+    local status, _, headers = connection:send("POST", "/run", "return { status = 304, headers = { ETag = 1 } }"):response()
+    assert.same({ 304, "1" }, { status, headers.etag })
+    assert.same({}, { headers["content-type"], headers["content-length"], headers["cache-control"] })
+    assert.same({ "close" }, { headers.connection, connection:line() })
+  end)
+
+  it("passes on the cookies of a response, but splits no other text", function()
+    local fetch = ([[local response = require "phub.http".request {
+      method = "POST", url = %q, body = "return { headers = { ['Set-Cookie'] = { 'a=1', 'b=2' } } }" }
+    ]]):format(node.url .. "/run")
+    local connection <close> = node:connect():send("POST", "/run", fetch .. "return response")
+    local cookies = {}
+    repeat
+      local line = connection:line()
+      cookies[#cookies + 1] = line:match "^set%-cookie: (.*)"
+    until line == ""
+    assert.same({ "a=1", "b=2" }, cookies)
+    assert.equal(500, (run(node, fetch .. 'response.headers["set-cookie"] = "a=1\\nc=3" return response')))
+  end)
+
   it("tells users, backends and strangers apart", function()
     local function who(headers)
       local _, got = node:get("/echo/a", headers)
@@ -96,7 +118,12 @@ describe("a route", function()
       connection:send("POST", "/run", "return " .. result):send("GET", "/echo/next")
       local status, _, headers = connection:response()
       assert.same({ expected }, { status, headers.injected }, result)
-      assert.equal("/echo/next", select(2, connection:response()).path, result)
+      if status == 304 then
+        assert.is_nil(connection:line(), result)
+        connection = node:connect()
+      else
+        assert.equal("/echo/next", select(2, connection:response()).path, result)
+      end
     end
     for _, separator in ipairs { "\\r\\n", "\\n", "\\r", "\\0", "\\v", "\\127" } do
       check(('{ headers = { A = "a%sInjected: 1" } }'):format(separator), 500)

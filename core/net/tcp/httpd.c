@@ -393,11 +393,30 @@ static struct MHD_Response *file_response(const ph_httpd_file *file) {
   return response;
 }
 
+static ssize_t read_nothing(void *cls, uint64_t position, char *buffer, size_t size) {
+  (void)cls, (void)position, (void)buffer, (void)size;
+  return MHD_CONTENT_READER_END_OF_STREAM;
+}
+
+/* The Content-Length of a 304 must be that of the unchanged content (RFC 9110, 8.6), and
+ * libmicrohttpd omits it only for an unknown size. Version 0.9.75 would then send a last chunk,
+ * which a 304 must not have. Without chunks it closes the connection after the response. */
+static struct MHD_Response *not_modified_response(void) {
+  struct MHD_Response *response =
+      MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1, read_nothing, NULL, NULL);
+  if (response) MHD_set_response_options(response, MHD_RF_HTTP_1_0_COMPATIBLE_STRICT, MHD_RO_END);
+  return response;
+}
+
+static struct MHD_Response *new_response(const ph_httpd_response *r) {
+  if (r->file) return file_response(r->file);
+  if (r->status == MHD_HTTP_NOT_MODIFIED) return not_modified_response();
+  return MHD_create_response_from_buffer(r->size, (void *)r->body, MHD_RESPMEM_MUST_COPY);
+}
+
 static bool build_response(const ph_httpd *h, conn *c, const ph_httpd_response *r) {
   c->status = r->status;
-  c->response =
-      r->file ? file_response(r->file)
-              : MHD_create_response_from_buffer(r->size, (void *)r->body, MHD_RESPMEM_MUST_COPY);
+  c->response = new_response(r);
   if (!c->response) return false;
   for (size_t i = 0; i < r->header_count; i++)
     if (!MHD_add_response_header(c->response, r->headers[i][0], r->headers[i][1])) return false;

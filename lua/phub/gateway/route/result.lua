@@ -1,4 +1,5 @@
 -- Turns the result of a route's handler into a response. Any part of that result may hold text from the request.
+local cookies = require "phub.http.cookies"
 local core = require "phub.core"
 local json = require "phub.json"
 local schema = require "phub.internal.schema"
@@ -25,9 +26,12 @@ local FRAMING = {
 }
 
 --- The headers that a response has unless its handler sets them. None is for CORS, because a handler may read cookies.
+--- A cache copies the headers of a 304 into the response that it has stored, so a 304 gets none that describe content.
+---@param status integer
 ---@param content_type string
 ---@return table<string, string>
-local function default_headers(content_type)
+local function default_headers(status, content_type)
+  if status == 304 then return {} end
   return { ["Content-Type"] = content_type, ["Cache-Control"] = "no-store", ["X-Content-Type-Options"] = "nosniff" }
 end
 
@@ -44,7 +48,7 @@ local function values_of(name, value)
   for _, item in next, list do
     local text = math.type(item) and tostring(item) or item
     if type(text) ~= "string" or text:find "[\0-\8\10-\31\127]" then
-      error(("the header %s must be a string without control characters"):format(name), 0)
+      error(("the header %s must be a string without control characters, or a list of them"):format(name), 0)
     end
     texts[#texts + 1] = text:find "[^ \t]" and text or nil
   end
@@ -52,12 +56,12 @@ local function values_of(name, value)
 end
 
 ---@param given table
----@param content_type string
+---@param defaults table<string, string>
 ---@return table<string, string|string[]>
-local function headers_of(given, content_type)
+local function headers_of(given, defaults)
   local headers, is_set, count, bytes = {}, {}, 0, 0
   for name, value in next, given do
-    local texts = values_of(name, value)
+    local texts = values_of(name, cookies.list_of(given, value) or value)
     if not FRAMING[name:lower()] then
       headers[name], is_set[name:lower()], count = texts, true, count + #texts
       for _, text in ipairs(texts) do bytes = bytes + #name + #text + #": \r\n" end
@@ -66,7 +70,7 @@ local function headers_of(given, content_type)
   if count > MAX_HEADERS or bytes > MAX_HEADER_BYTES then
     error(("the limit is %d headers with %d bytes in all"):format(MAX_HEADERS, MAX_HEADER_BYTES), 0)
   end
-  for name, value in next, default_headers(content_type) do
+  for name, value in next, defaults do
     if not is_set[name:lower()] then headers[name] = value end
   end
   return headers
@@ -90,7 +94,7 @@ function result.response(given)
   end
   local content_type = value ~= nil and "application/json" or "text/plain; charset=utf-8"
   return {
-    status = status, headers = headers_of(rawget(given, "headers") or {}, content_type),
+    status = status, headers = headers_of(rawget(given, "headers") or {}, default_headers(status, content_type)),
     body = not HAS_NO_BODY[status] and body or "", value_with_causes = value_with_causes,
   }
 end
