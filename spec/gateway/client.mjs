@@ -25,7 +25,7 @@ async function scripted(t, ...answers) {
 }
 
 const reply = (status, body) => (response) => response.writeHead(status).end(body);
-const failure = (status, code) => reply(status, JSON.stringify({ error: { code, message: code } }));
+const failure = (status, code) => reply(status, JSON.stringify({ error: { code, message: "it did not run" } }));
 const reset = (response) => response.destroy();
 
 test("passes names, keys, results and refusals", async () => {
@@ -55,6 +55,28 @@ test("can pass any argument in a URL as NAME.json", async () => {
   }
   const queries = ['value.json="12"', "value.json=false", "value.json=null", "value.json=a", "value.json=1&value=1", "other.json=1"];
   assert.deepEqual(await Promise.all(queries.map(get)), ["12", false, await get(""), 400, 400, 400]);
+});
+
+test("believes no proxy that a call did not run", async (t) => {
+  for (const [status, code] of [[502, "bad_gateway"], [503, "timeout"], [503, 503], [500, "internal"]]) {
+    const server = await scripted(t, reply(status, JSON.stringify({ error: { code, message: "no answer" } })));
+    await assert.rejects(connect(server.url).a("b").c({}, { timeout: 100 }), { code: "unknown_outcome" });
+  }
+});
+
+test("shortens the URLs of its streams for a proxy, or reports the refusal", async (t) => {
+  for (const [limit, expected] of [[1200, "view"], [200, "error"]]) {
+    const server = await scripted(t, (response) => {
+      if (response.req.url.length > limit) return reply(414)(response);
+      const actors = new URL(response.req.url, url).searchParams.getAll("actor");
+      response.write(actors.map((actor) => `data: ${JSON.stringify({ actor, view: 1 })}\n\n`).join(""));
+    });
+    const client = connect(server.url, { timeout: expected === "error" ? 200 : undefined, onState() {} }), seen = new Map();
+    t.after(() => client.close());
+    for (let i = 0; i < 60; i++) client.a("x".repeat(40) + i).watch(() => seen.set(i, "view"), () => seen.set(i, "error"));
+    await until(() => seen.size === 60);
+    assert.deepEqual(new Set(seen.values()), new Set([expected]));
+  }
 });
 
 test("repeats a call with one key and fresh tokens", async (t) => {

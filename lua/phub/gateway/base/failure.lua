@@ -52,6 +52,7 @@ local STATUSES = {
   no_child = 503, noproc = 503, ruined = 503,
 }
 
+-- The JavaScript client tells a gateway's 500 and 503 from a proxy's by the code and the end of the message.
 -- phub's own messages may name nodes, files and other actors.
 local MESSAGES = {
   [422] = "this Idempotency-Key was used for another request",
