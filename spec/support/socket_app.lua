@@ -54,6 +54,26 @@ function Gate.hold() end
 function Gate.count() return held end
 function Gate.whisper(_, to) actor.emit("whisper", to, { to = to }) end
 
+-- The `allow` of a door whose name begins with "slow" waits for a call of `release`.
+local is_released, waiting = false, 0
+local Waiting = { __close = function() waiting = waiting - 1 end }
+local Door = actor("door", {
+  public = { knock = "", release = "is_on: boolean", waiting = "", peek = "" },
+  reads = { "peek" },
+  view = function(_, user) return user.role or "anybody" end,
+  allow = function(user, name)
+    waiting = waiting + 1
+    local _ <close> = setmetatable({}, Waiting)
+    while name:find "^slow" and not is_released do process.sleep(5) end
+    return not name:find "staff" or user.role == "staff"
+  end,
+})
+
+function Door.knock() actor.emit("knocked") end
+function Door.peek() return true end
+function Door.release(_, is_on) is_released = is_on end
+function Door.waiting() return waiting end
+
 local Ledger = actor("ledger", {
   state = { last = {}, total = 0, faults = 0 },
   public = { open = "", write = "number: integer" },

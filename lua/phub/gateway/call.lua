@@ -12,8 +12,7 @@ local call = {
   TTL_SHARE = 0.8, -- of its timeout, in which a call must begin. The rest is for the method, or for the news of the drop
 }
 
----@class phub.gateway.caller  an authenticated sender, for the time of one request
----@field user? phub.gateway.user  nil for a backend
+---@class phub.gateway.caller : phub.gateway.asker  an authenticated sender, for the time of one request
 ---@field lease phub.gateway.lease
 
 --- A transport makes this record, with the client's key. `call.run` completes it, and passes it on as the call's options.
@@ -37,7 +36,7 @@ local KEY_SECONDS = 24 * 3600
 local BAD_KEY = failure.bad_request(("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY))
 local BAD_LIFETIME = failure.bad_request "Phub-Key-Lifetime: a whole number of seconds expected, at least 1"
 local NEVER_RAN = { not_found = true, no_child = true, key_reused = true } -- among the errors of calls.recall
-local MIN_TIME_SHARE = 0.1 -- of the timeout, which the read for `allow` leaves to the call
+local MIN_TIME_SHARE = 0.1 -- of the timeout, which `allow` leaves to the call
 local FROM_BACKEND = { kind = "backend" }
 
 --- Replaces the client's key by the form in which actors store it.
@@ -134,14 +133,22 @@ local function recall(lease, wanted, sub)
   return nil, failure.of_read(err)
 end
 
---- The read of the state counts against the call's time.
----@param caller phub.gateway.caller
+--- `allow`, and the read of the state for it, count against the call's time.
+---@param caller phub.gateway.caller  a user
 ---@param wanted phub.gateway.call
 ---@return phub.gateway.failure?
-local function check_with_state(caller, wanted)
+local function authorize(caller, wanted)
   local plan, timeout, began = wanted.plan, wanted.timeout, core.now()
-  local denial = permission.check_with_state(caller, (1 - MIN_TIME_SHARE) * timeout, plan.def, wanted.name, plan.method)
-  wanted.timeout = math.max(began + timeout - core.now(), MIN_TIME_SHARE * timeout)
+  local limit = (1 - MIN_TIME_SHARE) * timeout
+  local denial
+  if plan.def.allow_takes_state then
+    denial = permission.check_with_state(caller, limit, plan.def, wanted.name, plan.method)
+  else
+    denial = permission.check_without_state(caller, limit, plan.def, wanted.name, plan.method)
+  end
+  local spent = core.now() - began
+  if spent < 1 then return denial end
+  wanted.timeout = math.max(timeout - spent, MIN_TIME_SHARE * timeout)
   wanted.ttl = wanted.ttl and call.TTL_SHARE * wanted.timeout
   return denial
 end
@@ -155,11 +162,12 @@ function call.run(caller, wanted)
   local plan, user, lease = wanted.plan, caller.user, caller.lease
   local sub = user and user.sub -- `allow` can change the claims
   local denial
-  if sub and plan.def.allow_takes_state then
-    denial = check_with_state(caller, wanted)
-    if denial and denial.status == 403 then return recall(lease, wanted, sub) end
+  if sub then
+    denial = authorize(caller, wanted)
+    local may_be_repetition = denial and denial.status == 403 and plan.def.allow_takes_state
+    if may_be_repetition then return recall(lease, wanted, sub) end
   else
-    denial = permission.check(user, plan.def, wanted.name, plan.method)
+    denial = permission.check(nil, plan.def, wanted.name, plan.method)
   end
   denial = denial or scope_key(wanted, sub)
   if denial then return nil, denial end

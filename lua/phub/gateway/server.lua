@@ -78,8 +78,23 @@ local Pending = {}
 function Pending:__close()
   if self.request and self.request.lease then self.request.lease:close() end
   if not self.handle or self.server.state == "closed" then return end
-  self.server.httpd:reply(self.handle)
+  if self.request and self.request.overdue then
+    self.server:refuse_overdue(self.handle, self.request, self.began)
+  else
+    self.server.httpd:reply(self.handle)
+  end
   self.server:schedule_turn()
+end
+
+--- The request's process was killed in `allow`, so nothing has run.
+---@package
+---@param handle lightuserdata
+---@param request phub.gateway.request
+---@param began number
+function Server:refuse_overdue(handle, request, began)
+  local reply = response.failure(request.overdue)
+  self.httpd:reply(handle, reply.status, reply.headers, reply.body)
+  self.count(request.type_label, request.method_label, reply.status, core.now() - began)
 end
 
 --- Returns the socket and the response of a stream, so that the request need not be kept while the stream runs.
@@ -88,8 +103,9 @@ end
 ---@return phub.gateway.socket?, phub.gateway.response?
 function Server:answer(handle)
   if self.state == "closed" then return end
-  local pending <close> = setmetatable({ server = self, handle = handle, request = false }, Pending)
-  local began, method, target, body, version, address, headers, repeated = core.now(), self.httpd:read(handle)
+  local began = core.now()
+  local pending <close> = setmetatable({ server = self, handle = handle, request = false, began = began }, Pending)
+  local method, target, body, version, address, headers, repeated = self.httpd:read(handle)
   local request = {
     method = method, target = target, body = body, headers = headers, type_label = "", method_label = "",
     version = version, is_from_own_user = self.config.is_local and self.httpd:is_own_user(handle),

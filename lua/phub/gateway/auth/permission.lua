@@ -6,18 +6,16 @@ local failure = require "phub.gateway.base.failure"
 local registry = require "phub.actor.base.registry"
 local states = require "phub.actor.state.states"
 local turns = require "phub.gateway.limits.turns"
+local undecided = require "phub.gateway.auth.undecided"
 
 local permission = {}
 
 local MAX_NAME = registry.MAX_NAME
 local BAD_NAME = failure.bad_request(("an actor's name has 1 to %d bytes"):format(MAX_NAME))
-local UNDECIDED = "access cannot be checked at the moment, and this attempt did not run"
-local WARNING_MS = 10000
 local SLOT_MS = 10 -- for which `allow` may keep a read slot
 
 local traceback, type, xpcall = debug.traceback, type, xpcall
 local getmetatable, next, setmetatable = getmetatable, next, setmetatable
-local warned_at = {} ---@type table<phub.actor.definition, number>
 
 local has_flat_claims = setmetatable({}, { __mode = "k" }) ---@type table<phub.gateway.user, boolean>
 
@@ -39,15 +37,6 @@ function permission.copy_of(user)
     has_flat_claims[user] = is_flat
   end
   return setmetatable(copy, getmetatable(user))
-end
-
---- An outage fails every check, so only some are logged.
----@param def phub.actor.definition
----@param cause any
-function permission.log_undecided(def, cause)
-  if core.now() < (warned_at[def] or -math.huge) + WARNING_MS then return end
-  warned_at[def] = core.now()
-  core.log("warn", ("gateway: allow of %s cannot decide: %s"):format(def.name, core.text(cause)))
 end
 
 ---@param why string
@@ -78,23 +67,28 @@ function permission.check(user, def, name, action, state)
   end
   if ok and verdict == true then return nil end
   local cause = verdict or err --[[@as any]]
-  if errors.is(cause) and cause.code ~= "refused" then
-    permission.log_undecided(def, cause)
-    return failure.new(503, cause.code, UNDECIDED, cause)
-  end
+  if errors.is(cause) and cause.code ~= "refused" then return undecided.because_of(def, cause) end
   if not ok then core.log("error", ("gateway: allow of %s has failed: %s"):format(def.name, core.text(verdict))) end
   return forbidden(("the function allow of %s has not returned true"):format(def.name))
 end
 
+-- ---- within a request's time ---------------------------------------------------------------------
+
 --- The part of `check` that needs no state. The caller has to ask an `allow` that takes the state later.
----@param user phub.gateway.user?
+--- After the timeout, the calling process is killed (undecided.lua).
+---@param caller phub.gateway.asker
+---@param timeout number
 ---@param def phub.actor.definition
 ---@param name string
 ---@param action string
 ---@return phub.gateway.failure?
-function permission.check_without_state(user, def, name, action)
-  if def.allow_takes_state then user = nil end
-  return permission.check(user, def, name, action)
+function permission.check_without_state(caller, timeout, def, name, action)
+  local user = not def.allow_takes_state and caller.user or nil
+  if not user then return permission.check(nil, def, name, action) end
+  local pid = undecided.begin_limit(caller, timeout, def)
+  local denial = permission.check(user, def, name, action)
+  undecided.end_limit(pid)
+  return denial
 end
 
 local Check = { __close = function(check)
@@ -124,8 +118,7 @@ function permission.check_in_read(caller, def, name, action, read)
   if done:await(SLOT_MS) then return denial end
   admission.leave_read_slot(caller.lease, #(read.packed or ""))
   if done:await(math.max(read.deadline - core.now(), 0)) then return denial end
-  permission.log_undecided(def, "it has not returned within the request's timeout")
-  return failure.new(503, "timeout", UNDECIDED)
+  return undecided.overdue(def)
 end
 
 ---@param timeout number
@@ -141,8 +134,7 @@ local function read_and_check(timeout, caller, def, name, action)
   if not err then
     return permission.check_in_read(caller, def, name, action, { state = state, packed = packed, deadline = deadline })
   end
-  permission.log_undecided(def, err)
-  return failure.new(503, err.code, UNDECIDED, err)
+  return undecided.because_of(def, err)
 end
 
 --- `check` with the actor's committed state.
@@ -153,7 +145,7 @@ end
 ---@param action string
 ---@return phub.gateway.failure?
 function permission.check_with_state(caller, timeout, def, name, action)
-  return permission.check_without_state(caller.user, def, name, action)
+  return permission.check_without_state(caller, timeout, def, name, action)
     or admission.run_read(caller.lease, timeout, read_and_check, caller, def, name, action)
 end
 

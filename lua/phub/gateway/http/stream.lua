@@ -1,9 +1,12 @@
 -- GET /_watch: live views and events as server-sent events. The request's process waits for the end of the stream.
 local acks = require "phub.gateway.http.acks"
+local Checks = require "phub.gateway.http.watch_checks"
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
 local grants = require "phub.gateway.live.grants"
 local json = require "phub.json"
+local permission = require "phub.gateway.auth.permission"
+local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
 local targets = require "phub.gateway.http.targets"
 local Watcher = require "phub.gateway.live.watcher"
@@ -18,9 +21,13 @@ local Watcher = require "phub.gateway.live.watcher"
 ---@field claims? phub.gateway.claims
 ---@field targets phub.gateway.target[]
 ---@field refusals string[]  the messages for the other targets
+---@field slow_paths string[]  whose `allow` has not answered yet
+---@field timeout number  for `allow`
 ---@field has_presence boolean
 
 local MAX_ACTORS = 100
+local QUICK_CHECK_MS = 250 -- for which a partial stream waits before it opens without a watch
+local NO_SLASH = failure.bad_request "actor: TYPE/NAME expected"
 local HEARTBEAT_MS, FAST_HEARTBEAT_MS = 15000, 2000 -- a client asks for the second with `heartbeat=fast`
 
 ---@type phub.gateway.event_format
@@ -55,6 +62,30 @@ local function negotiate(request, liveness, has_presence)
   return terms
 end
 
+---@param path string
+---@param denial phub.gateway.failure
+---@return string
+local function refusal_of(path, denial)
+  return format(assert(json.encode { actor = path, status = denial.status, error = denial.error }), true)
+end
+
+--- Asks `allow` again for the watches that the stream has opened without, and adds or refuses each.
+---@param watcher phub.gateway.watcher
+---@param plan phub.gateway.stream_plan
+---@param has_events boolean
+---@return phub.gateway.watch_checks
+local function check_slow_paths(watcher, plan, has_events)
+  local lease = watcher.lease
+  local checks = Checks.new(lease, plan.timeout, function(path, target, denial)
+    denial = denial or lease.account:check("watches", 1) or targets.check_count(watcher.sub, { target })
+    if denial then return watcher:send_signal(refusal_of(path, denial)) end
+    assert(target)
+    watcher:watch(target.def, target.name, has_events, target.query)
+  end)
+  for _, path in ipairs(plan.slow_paths) do checks:start(path, permission.copy_of(plan.claims and plan.claims.user)) end
+  return checks
+end
+
 --- Silence is counted in heartbeats, so a node that has stalled does not blame its clients.
 ---@param socket phub.gateway.socket
 ---@param caller phub.gateway.caller
@@ -67,6 +98,7 @@ local function serve(socket, caller, plan, terms, has_events)
   if plan.refusals[1] then watcher:send_signal(table.concat(plan.refusals)) end
   local record <close> = terms.ack_id and acks.expect(terms.ack_id)
   for _, target in ipairs(plan.targets) do watcher:watch(target.def, target.name, has_events, target.query) end
+  local _ <close> = plan.slow_paths[1] and check_slow_paths(watcher, plan, has_events)
   while true do
     local left = watcher.expires - core.wall()
     if left <= 0 or not socket:stays_open(math.min(left, terms.heartbeat)) then return end
@@ -74,46 +106,74 @@ local function serve(socket, caller, plan, terms, has_events)
       if record.silent_ms >= terms.max_silence then return end
       record.silent_ms = record.silent_ms + terms.heartbeat
     end
-    watcher:send_signal ":\n\n"
+    watcher:send_heartbeat ":\n\n"
   end
+end
+
+---@class phub.gateway.path_verdict  has neither field while `allow` runs
+---@field path string
+---@field target? phub.gateway.target
+---@field denial? phub.gateway.failure
+
+---@param caller phub.gateway.caller
+---@param paths string[]
+---@param timeout number  of each check
+---@param wait number  ms for all of them
+---@return phub.gateway.path_verdict[]  one for each different path, in their order
+local function authorize_all(caller, paths, timeout, wait)
+  local verdicts, by_path = {}, {}
+  local checks <close> = Checks.new(caller.lease, timeout, function(path, target, denial)
+    by_path[path].target = target
+    by_path[path].denial = denial
+  end)
+  for _, path in ipairs(paths) do
+    if not by_path[path] then
+      local denial = not path:find "/" and NO_SLASH or nil
+      by_path[path] = { path = path, denial = denial }
+      table.insert(verdicts, by_path[path])
+      if not denial then checks:start(path, caller.user) end
+    end
+  end
+  checks:await(wait)
+  return verdicts
 end
 
 ---@param plan phub.gateway.stream_plan
 ---@param caller phub.gateway.caller
----@param path string
+---@param verdict phub.gateway.path_verdict  without a denial
 ---@return phub.gateway.failure?
-local function add_target(plan, caller, path)
-  if not path:find "/" then return failure.bad_request "actor: TYPE/NAME expected" end
-  local target, denial = targets.authorize(caller.user, path)
-  if not target then return denial end
-  table.insert(plan.targets, target)
-  if target.query then
-    denial = targets.check_count(caller.lease.account:sub(), plan.targets)
-    if denial then table.remove(plan.targets) end
-  elseif caller.user and target.def.presence then
-    plan.has_presence = true
+local function add_target(plan, caller, verdict)
+  local target = verdict.target
+  if target then table.insert(plan.targets, target) else table.insert(plan.slow_paths, verdict.path) end
+  local denial = target and target.query and targets.check_count(caller.lease.account:sub(), plan.targets)
+  if denial then
+    table.remove(plan.targets)
+    return denial
   end
-  return denial
+  local viewed = registry.get(verdict.path:match "^[^/]*") -- nil for a reader
+  if caller.user and viewed and viewed.presence then plan.has_presence = true end
 end
 
 ---@param caller phub.gateway.caller
 ---@param paths string[]
----@param is_partial boolean  one admitted target is enough
+---@param timeout number
+---@param is_partial boolean  one target that is not refused is enough
 ---@return phub.gateway.stream_plan?, phub.gateway.failure?
-local function plan_stream(caller, paths, is_partial)
-  local plan = { claims = grants.claims_of(caller.user), targets = {}, refusals = {}, has_presence = false }
-  local seen, first_denial = {}, nil
-  for _, path in ipairs(paths) do
-    local denial = not seen[path] and add_target(plan, caller, path)
-    seen[path] = true
+local function plan_stream(caller, paths, timeout, is_partial)
+  local plan = {
+    claims = grants.claims_of(caller.user), targets = {}, refusals = {}, slow_paths = {}, timeout = timeout,
+    has_presence = false,
+  }
+  local first_denial
+  for _, verdict in ipairs(authorize_all(caller, paths, timeout, is_partial and QUICK_CHECK_MS or math.huge)) do
+    local denial = verdict.denial or add_target(plan, caller, verdict)
     if denial then
       if not is_partial then return nil, denial end
       first_denial = first_denial or denial
-      local object = assert(json.encode { actor = path, status = denial.status, error = denial.error })
-      table.insert(plan.refusals, format(object, true))
+      table.insert(plan.refusals, refusal_of(verdict.path, denial))
     end
   end
-  if not plan.targets[1] then return nil, first_denial end
+  if not (plan.targets[1] or plan.slow_paths[1]) then return nil, first_denial end
   return plan
 end
 
@@ -125,9 +185,11 @@ return function(request, config)
   if not paths or #paths > MAX_ACTORS then
     return response.bad_request(("1 to %d parameters actor=TYPE/NAME expected"):format(MAX_ACTORS))
   end
-  local plan, denial = plan_stream(caller, paths, parameter(request, "partial") == "1")
+  local refusal = caller.lease.account:check("watches", 1) -- the checks count as watches
+  if refusal then return response.failure(refusal) end
+  local plan, denial = plan_stream(caller, paths, config.timeout, parameter(request, "partial") == "1")
   if not plan then return response.failure(assert(denial)) end
-  local refusal = Watcher.admit(caller.lease, #plan.targets)
+  refusal = Watcher.admit(caller.lease, #plan.targets + #plan.slow_paths)
   if refusal then return response.failure(refusal) end
   local terms = negotiate(request, config.liveness, plan.has_presence)
   local has_events = parameter(request, "events") == "1"

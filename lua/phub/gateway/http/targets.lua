@@ -22,17 +22,18 @@ local TOO_MANY = failure.did_not_run(("a user can watch %d targets of one actor'
 ---@field name string
 ---@field query? phub.gateway.query  nil for the view
 
----@param user phub.gateway.user?
+---@param asker phub.gateway.asker
+---@param timeout number
 ---@param path string
 ---@return phub.gateway.target?, phub.gateway.failure?
-local function authorize_reader(user, path)
+local function authorize_reader(asker, timeout, path)
   if #path > MAX_BYTES then return nil, MALFORMED end
   local segments, fields = input.target(path)
   if not (segments and fields) then return nil, MALFORMED end
   local def = #segments == 3 and registry.get(segments[1])
   local plan = def and plans.get(def, segments[3])
   if not (plan and plan.is_reader) then return nil, NO_READER end
-  local denial = permission.check_without_state(user, plan.def, segments[2], plan.method)
+  local denial = permission.check_without_state(asker, timeout, plan.def, segments[2], plan.method)
   if denial then return nil, denial end
   local message = { plan.method, n = 1 }
   local named, problem = input.query_arguments(plan.params, fields)
@@ -43,15 +44,16 @@ local function authorize_reader(user, path)
 end
 
 --- An `allow` that takes the state is not asked here, but for each state that the watch shows.
----@param user phub.gateway.user?
+---@param asker phub.gateway.asker
+---@param timeout number  for `allow`
 ---@param path string  with a slash
 ---@return phub.gateway.target?, phub.gateway.failure?
-function targets.authorize(user, path)
+function targets.authorize(asker, timeout, path)
   local type_name, name = path:match "^([^/]*)/(.*)$"
-  if type_name == "" then return authorize_reader(user, path) end
+  if type_name == "" then return authorize_reader(asker, timeout, path) end
   local def = registry.get(type_name)
   if not (def and def.view) then return nil, view.NO_VIEW end
-  local denial = permission.check_without_state(user, def, name, "view")
+  local denial = permission.check_without_state(asker, timeout, def, name, "view")
   if denial then return nil, denial end
   return { def = def, name = name }
 end

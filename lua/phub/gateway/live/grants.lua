@@ -7,13 +7,15 @@ local json = require "phub.json"
 local new_pool = require "phub.gateway.live.pool"
 local permission = require "phub.gateway.auth.permission"
 local snapshots = require "phub.gateway.live.snapshots"
+local undecided = require "phub.gateway.auth.undecided"
 
 local grants = {}
 
 local TICK_MS = 500
-local PERIOD, FIRST_CHECK, RETRY, TIMEOUT = 60, 10, 3, 20 -- in ticks
+local TIMEOUT_MS = 10000
+local PERIOD, FIRST_CHECK, RETRY = 60, 10, 3 -- in ticks
 
----@alias phub.gateway.verdict "allowed"|"denied"|"undecided"
+---@alias phub.gateway.verdict "allowed"|"denied"|"undecided"|"pending"  the last only after a renewal: events queue up
 
 ---@class phub.gateway.claims
 ---@field user phub.gateway.user  as in the token
@@ -38,7 +40,6 @@ Grant.__index = Grant
 
 local by_key = {}   ---@type table<string, phub.gateway.grant>
 local by_tick = {}  ---@type table<integer, table<phub.gateway.grant, true>>
-local checking = {} ---@type table<phub.pid, integer>  the ticks that each check in progress has taken
 local ticker        ---@type phub.pid?
 local pool          ---@type phub.gateway.pool
 local created = 0
@@ -71,10 +72,9 @@ function Grant:retry() self:repeat_within(RETRY + self.number % RETRY) end
 ---@param state? table|false
 ---@return phub.gateway.verdict
 function Grant:check(state)
-  local pid = core.self()
-  checking[pid] = 0
+  local pid = undecided.begin_limit({}, TIMEOUT_MS, self.def)
   local denial = permission.check(permission.copy_of(self.user), self.def, self.name, self.action, state)
-  checking[pid] = nil
+  undecided.end_limit(pid)
   if not denial then return "allowed" end
   return denial.status == 503 and "undecided" or "denied"
 end
@@ -131,7 +131,6 @@ local function abort(self)
   self:retry()
   finish(self)
   for watch, snapshot in next, judged do watch:apply("undecided", snapshot or nil) end
-  permission.log_undecided(self.def, ("it has not returned within %d ms"):format(TIMEOUT * TICK_MS))
 end
 
 pool = new_pool(serve, abort)
@@ -162,7 +161,7 @@ function Grant:repeat_check()
 end
 
 local function tick()
-  local now, due, late = current_tick(), {}, {}
+  local now, due = current_tick(), {}
   for at in next, by_tick do
     if at <= now then table.insert(due, at) end
   end
@@ -170,17 +169,12 @@ local function tick()
     for grant in next, by_tick[at] do grant:repeat_check() end
     by_tick[at] = nil
   end
-  for pid, ticks in next, checking do
-    checking[pid] = ticks < TIMEOUT and ticks + 1 or nil
-    if ticks == TIMEOUT then table.insert(late, pid) end
-  end
-  for _, pid in ipairs(late) do core.kill(pid, "kill") end
   pool.wake()
 end
 
 -- A lack of memory must not end the checks. What a tick has left undone stays due.
 local function run_ticker()
-  while next(by_key) or next(checking) do
+  while next(by_key) do
     pcall(core.sleep, TICK_MS)
     local ok, err = pcall(tick)
     if not ok then pcall(core.log, "error", "gateway: the repeated checks of allow are delayed: " .. core.text(err)) end

@@ -127,10 +127,10 @@ end
 ---@return string?, phub.gateway.failure?
 function view.get(caller, timeout, def, name)
   if not def.view then return nil, view.NO_VIEW end
-  local user = not def.allow_takes_state and caller.user or nil -- otherwise `render` asks `allow`
-  local denial = permission.check(user, def, name, "view")
+  local deadline = core.now() + timeout
+  local denial = permission.check_without_state(caller, timeout, def, name, "view") -- `render` does the rest
   if denial then return nil, denial end
-  return admission.run_read(caller.lease, timeout, read, caller, def, name)
+  return admission.run_read(caller.lease, math.max(deadline - core.now(), 0), read, caller, def, name)
 end
 
 -- ---- live views ----------------------------------------------------------------------------------

@@ -33,7 +33,7 @@ local BURST = 64         -- writes of events before other processes run
 ---@field private user phub.gateway.user?
 ---@field claims? phub.gateway.claims
 ---@field sub? string  of the token; `allow` and `view` can change the claims
----@field private lease phub.gateway.lease
+---@field lease phub.gateway.lease
 ---@field private account phub.gateway.account
 ---@field private expects_large boolean  the last view was large, so the next is not rendered while there is no room
 ---@field expires number  ms since 1970
@@ -361,33 +361,40 @@ function Watcher:unwatch(def, name, query)
 end
 
 --- Takes the claims of a renewed token, and renders all views again. Each costs a read, so this waits for turns.
+--- A watch whose `allow` takes no state sends nothing until `decide`.
 ---@param user phub.gateway.user  with the same `sub`
----@param undecided? phub.gateway.target[]  for which `allow` has failed. It has admitted the others, or takes the state
-function Watcher:set_user(user, undecided)
+function Watcher:set_user(user)
   self.user, self.expires = user, (user.exp or math.huge) * 1000.0
   self.claims = grants.claims_of(user)
   for _, watch in pairs(self.watches) do
     watch:take_claims()
     watch:withhold()
-    if not watch.source.def.allow_takes_state then watch:apply "allowed" end
-  end
-  for _, target in ipairs(undecided or {}) do
-    local watch = self.watches[key_of(target.def, target.name, target.query)]
-    watch:apply "undecided"
-    watch.grant:retry()
+    if not watch.source.def.allow_takes_state then watch:apply "pending" end
   end
   for _, watch in pairs(self.watches) do
     turns.spend(self.account, JOIN_MS)
-    watch:reread()
+    if watch.source.def.allow_takes_state then watch:reread() end
   end
 end
 
---- Writes a text between two views, unless an earlier one is still waiting.
+--- Gives a watch the verdict for the claims of `set_user`.
+---@param target phub.gateway.target
+---@param verdict "allowed"|"undecided"
+function Watcher:decide(target, verdict)
+  local watch = self.watches[key_of(target.def, target.name, target.query)]
+  watch:apply(verdict)
+  if verdict == "undecided" then watch.grant:retry() end
+end
+
+--- Writes a text between two views.
 ---@param text string
 function Watcher:send_signal(text)
-  self.signal = self.signal or text
+  self.signal = (self.signal or "") .. text
   self:schedule()
 end
+
+---@param text string  is left out while another signal is waiting
+function Watcher:send_heartbeat(text) self:send_signal(self.signal and "" or text) end
 
 function Watcher:__close()
   self.state, metrics.streams = "closed", metrics.streams - 1

@@ -42,6 +42,7 @@ local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long,
 ---@field next? phub.gateway.socket_call  in its lane
 
 ---@class phub.gateway.lane
+---@field path string
 ---@field job? phub.gateway.socket_call  the first that has no answer
 ---@field last phub.gateway.socket_call
 ---@field length integer
@@ -136,7 +137,10 @@ end
 
 -- A process that ends before its lane is empty leaves outcomes unknown, which only a closed socket tells the client.
 local Lane = {}
-function Lane:__close() self.calls:end_lane(self.path, self.job) end
+function Lane:__close()
+  if self.job and self.job.overdue then return self.calls:skip_overdue(self) end
+  self.calls:end_lane(self.path, self.job)
+end
 
 ---@package
 ---@param path string
@@ -153,6 +157,14 @@ function Calls:end_lane(path, job)
   end
 end
 
+---@param lane phub.gateway.lane
+local function remove_first(lane)
+  local job = lane.job --[[@as phub.gateway.socket_call]]
+  lane.job = job.next
+  lane.length = lane.length - 1
+  job.lease:close()
+end
+
 ---@private
 ---@param lane phub.gateway.lane
 function Calls:work_off(lane)
@@ -160,10 +172,24 @@ function Calls:work_off(lane)
   while lane.job do
     local job = lane.job --[[@as phub.gateway.socket_call]]
     turns.run(job.lease.account, self.answer, self, job, self:run(job))
-    lane.job = job.next
-    lane.length = lane.length - 1
-    job.lease:close()
+    remove_first(lane)
   end
+end
+
+---@private
+---@param lane phub.gateway.lane
+function Calls:start_lane(lane)
+  if not core.spawn(function() self:work_off(lane) end) then self:end_lane(lane.path, lane.job) end
+end
+
+--- The lane's process was killed in the `allow` of the first call, which therefore has not run.
+---@package
+---@param lane phub.gateway.lane
+function Calls:skip_overdue(lane)
+  local job = assert(lane.job)
+  self:answer(job, nil, job.overdue)
+  remove_first(lane)
+  self:start_lane(lane)
 end
 
 --- Answers and removes the waiting calls that have an id, and too little time left to begin.
@@ -269,7 +295,7 @@ function Calls:add(given, text, user, lease)
   if lane then return self:append(lane, job) end
   lane = setmetatable({ calls = self, path = job.path, job = job, last = job, length = 1 }, Lane)
   self.lanes[job.path] = lane
-  if not core.spawn(function() self:work_off(lane) end) then self:end_lane(job.path, job) end
+  self:start_lane(lane)
 end
 
 --- A malformed message may have been a link in a chain of `after`. Neither its actor nor its own `after` is known, so each

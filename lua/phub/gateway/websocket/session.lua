@@ -1,6 +1,7 @@
 -- The messages of one WebSocket: its user's token, calls and watches. It is the sink of that user's watcher.
 local access = require "phub.gateway.http.access"
 local Calls = require "phub.gateway.websocket.calls"
+local Checks = require "phub.gateway.http.watch_checks"
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
 local frames = require "phub.gateway.websocket.frames"
@@ -14,6 +15,7 @@ local turns = require "phub.gateway.limits.turns"
 local Watcher = require "phub.gateway.live.watcher"
 
 local JOIN_MS = 0.2 -- about what a new feed and its first read cost
+local QUICK_CHECK_MS = 50 -- for which later messages wait, so that a quick `allow` keeps the answers in order
 local NONCE_BYTES = 16
 local NEEDS_TOKEN = failure.new(401, "unauthorized", 'the first message must be {"token": TOKEN}')
 local EXPIRED = failure.new(401, "unauthorized", "the token has expired")
@@ -28,6 +30,7 @@ local codes = frames.codes
 ---@field private user? phub.gateway.user  nil for a backend
 ---@field private calls? phub.gateway.socket_calls
 ---@field private watcher? phub.gateway.watcher  nil until the first watch
+---@field private checks? phub.gateway.watch_checks  likewise
 ---@field private began number
 ---@field private watched table<string, phub.gateway.target>  by path
 local Session = {
@@ -72,26 +75,62 @@ function Session:deny(path, denial) self:report('"actor":' .. json.encode(path) 
 
 ---@private
 ---@param path string
-function Session:watch(path)
-  if self.watched[path] then return end
-  if not path:find "/" then return self:deny(path, BAD_PATH) end
-  local account = assert(self.lease).account
-  turns.spend(account, JOIN_MS)
-  local target, denial = targets.authorize(permission.copy_of(self.user), path)
-  if not target then return self:deny(path, assert(denial)) end
-  denial = account:check("watches", 1) or targets.check_count(account:sub(), { target })
+---@param target phub.gateway.target
+function Session:open_watch(path, target)
+  local lease = assert(self.lease)
+  local denial = lease.account:check("watches", 1) or targets.check_count(lease.account:sub(), { target })
   if denial then return self:deny(path, denial) end
   if not self.watcher then
-    self.watcher = Watcher.new({ user = self.user, lease = assert(self.lease) }, self, self.connection:get_format())
+    self.watcher = Watcher.new({ user = self.user, lease = lease }, self, self.connection:get_format())
     self:count_stream(-1)
   end
   self.watched[path] = target
   self.watcher:watch(target.def, target.name, true, target.query)
 end
 
+--- Applies the verdict for a new watch, or for an open one after a renewal.
+---@private
+---@type fun(self: phub.gateway.session, path: string, target?: phub.gateway.target, denial?: phub.gateway.failure)
+function Session:apply_verdict(path, target, denial)
+  local open = self.watched[path]
+  local is_refused = denial and not (open and denial.status == 503)
+  if is_refused then
+    self:unwatch(path)
+    self:deny(path, assert(denial))
+  elseif open then
+    self.watcher:decide(open, denial and "undecided" or "allowed")
+  else
+    self:open_watch(path, assert(target))
+  end
+end
+
+--- The process that keeps the connection alive must not run `allow`.
+---@private
+---@param path string
+function Session:start_check(path)
+  local lease = assert(self.lease)
+  turns.spend(lease.account, JOIN_MS)
+  self.checks = self.checks or Checks.new(lease, self.config.timeout, function(...) self:apply_verdict(...) end)
+  self.checks:start(path, permission.copy_of(self.user))
+end
+
+---@private
+---@param path string
+function Session:watch(path)
+  local checks = self.checks
+  if self.watched[path] or checks and checks:has(path) then return end
+  if not path:find "/" then return self:deny(path, BAD_PATH) end
+  local denial = assert(self.lease).account:check("watches", 1)
+  if denial then return self:deny(path, denial) end
+  local has_slow_checks = checks and not checks:is_idle()
+  self:start_check(path)
+  if not has_slow_checks then self.checks:await(QUICK_CHECK_MS) end
+end
+
 ---@private
 ---@param path string
 function Session:unwatch(path)
+  if self.checks then self.checks:cancel(path) end
   local target = self.watched[path]
   if not target then return end
   self.watched[path] = nil
@@ -139,19 +178,19 @@ end
 ---@return phub.gateway.failure?
 function Session:renew(user)
   if (user and user.sub) ~= (self.user and self.user.sub) then return OTHER_USER end
-  local account = assert(self.lease).account
-  local undecided = {}
-  for path, target in next, self.watched do
-    local _, denial = turns.run(account, targets.authorize, permission.copy_of(user), path)
-    if denial and denial.status == 503 then
-      table.insert(undecided, target)
-    elseif denial then
-      self:unwatch(path)
-      self:deny(path, denial)
-    end
-  end
   self.user = user
-  if self.watcher and user then self.watcher:set_user(user, undecided) end
+  local checks = self.checks
+  if not (user and checks) then return nil end
+  local paths = {}
+  for _, path in ipairs(checks:cancel_all()) do -- they have the former claims
+    if not self.watched[path] then table.insert(paths, path) end
+  end
+  for path, target in next, self.watched do
+    if not target.def.allow_takes_state then table.insert(paths, path) end
+  end
+  if self.watcher then self.watcher:set_user(user) end
+  for _, path in ipairs(paths) do self:start_check(path) end
+  checks:await(QUICK_CHECK_MS)
 end
 
 ---@private
@@ -209,6 +248,7 @@ function Session:drain() self:get_calls():drain() end
 
 function Session:stop()
   local watcher <close> = self.watcher
+  local _ <close> = self.checks
   if self.lease and not watcher then self:count_stream(-1) end
 end
 
