@@ -164,8 +164,14 @@ int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n
 /* Is it on its way from here? A refused state on a leaving node does not count, because it must not
  * delay the strategy's next batch. */
 bool ph_hub_moves(ph_hub *h, const char *id, size_t len);
-/* True if no move hands over a state. A strategy of the host's decides that for each move. */
-bool ph_hub_drops_states(const ph_hub *h);
+/* Call it before ph_hub_started. `implies`: the instance moves with its state even if the strategy
+ * lacks `handover`. Its own node decides that, so the hub's strategies stay the same on all nodes.
+ */
+void ph_hub_start_implies_handover(ph_hub *h, uint64_t token, bool implies);
+void ph_hub_decline_handover(ph_hub *h, const char *id,
+                             size_t len); /* revokes that for an instance */
+/* False if the instance does not expect a state, although its predecessor has handed one over. */
+bool ph_child_takes_state(const ph_child *c);
 /* Such a child ends here now, and begins nowhere before ph_hub_move is called for it. Its messages
  * wait. handover: so does its state. *pid: its process; 0: it stays, as with ph_hub_move.
  * A replica moves on without that call. */

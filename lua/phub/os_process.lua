@@ -346,6 +346,7 @@ function server.terminate(state)
 end
 
 -- A program begins anew where it moves to.
+server._implies_handover = false
 function server.prepare_handover_state() return false end
 function server.alter_handover_state(state) return state end
 

@@ -177,22 +177,6 @@ describe("a server's module is checked", function()
   is_quiet("and may refuse its start", [[
     assert(select(2, server { init = function() return gen_server.refusing "full" end }).reason == "full")]])
 
-  local ROOM = [[
-    local room = { init = function() return {} end }
-    function room.start() return require "phub".gen_server.start_link(room) end
-    function room.prepare_handover_state(state) return state end --!
-    return room]]
-  warns("for handover callbacks that its hub never calls", "never calls prepare_handover_state.*handover = true",
-    'start(id, "child", "start")', ROOM)
-  it("but may have them with the option, or in a durable child", function()
-    assert.same({}, (select(2, run(PROGRAM:format [[
-      local strategy = phub.strategy.migration.cold_swap { handover = true }
-      assert(phub.start_link { hub_id = id, migration_strategy = strategy })
-      assert(phub.start_child(id, { id = id, start = { "child", "start" } }, { awaitable = true }):await():format())
-      local spec = { id = id, start = { "child", "start" }, durable = true }
-      assert(hub:start_child(spec, { awaitable = true }):await():format())]], ROOM))))
-  end)
-
   for name, code in pairs {
     ["a word as its state"] = [[
       local function handle_call(position, message) return message.user.name .. position:upper() end

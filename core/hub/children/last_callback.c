@@ -35,7 +35,7 @@ static bool has_callback_to_finish(const ph_hub *h, const ph_child *c) {
   const ph_hub_host *host = &h->node->hub_host;
   const ph_proc *p = c->proc;
   if (!p || !ph__may_save(c) || p->exactly_once || p->killed) return false;
-  bool hands_over = !p->saves && ph__keeps_state(h);
+  bool hands_over = !p->saves && ph__keeps_state_of(h, c);
   if (hands_over || wait_of(c) == PH_CALLBACK_ENDED) return false;
   return host->is_in_callback && host->is_in_callback(p) && can_commit(h, c);
 }

@@ -4,7 +4,7 @@
 #include "hub/state.h"
 
 bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c) {
-  if (!ph__keeps_state(h) || c->spec->durable) return false;
+  if (!ph__keeps_state_of(h, c) || c->spec->durable) return false;
   return c->proc && c->proc->handover != PH_HANDS_NOTHING;
 }
 

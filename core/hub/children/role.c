@@ -284,7 +284,7 @@ static bool hands_over(ph_hub *h, const ph_row *r, const ph_fact *to) {
  * back, for it may stay after all. One with a state keeps it until it has ended. */
 static bool has_left(ph_hub *h, const ph_child *c) {
   if (c->then != PH_THEN_THERE || c->state != PH_CH_STOPPING || !c->proc) return false;
-  return c->proc->handover == PH_HANDS_NOTHING || !ph__keeps_state(h);
+  return c->proc->handover == PH_HANDS_NOTHING || !ph__keeps_state_of(h, c);
 }
 
 /* Is it of a hub that has gone, or may have? Others send theirs themselves. */
@@ -318,11 +318,12 @@ static bool has_leaving_active(const ph_hub *h, const ph_row *r) {
   return false;
 }
 
-/* A leaver's state may wait for this standby, whose delay could outlast the leaver's deadline. */
+/* A leaver's state may wait for this standby, whose delay could outlast the leaver's deadline.
+ * Only the leaver knows whether its instance implies handover. */
 static void shorten_backoff(ph_hub *h, ph_child *c) {
   enum { MOST_DELAY_MS = 1000 };
   if (ph__timer_use(c) != PH_USE_BACKOFF || !ph__has_replicas(h, c->row)) return;
-  if (!ph__keeps_state(h) || !has_leaving_active(h, c->row)) return;
+  if (!has_leaving_active(h, c->row)) return;
   bool is_long = ph_timer_due(&h->sys->timers, &c->extra->timer) > ph_due(h->env, MOST_DELAY_MS);
   if (is_long) (void)!ph__child_set_timer(c, PH_USE_BACKOFF, MOST_DELAY_MS); /* takes no memory */
 }
@@ -353,7 +354,7 @@ void ph__role_look(ph_hub *h, ph_row *r) {
       if (!hands_over(h, r, to_be)) yield(h, r);
     } else if (own->role && known) {
       act(h, r);
-    } else if (!ph__keeps_state(h) ||
+    } else if (!ph__keeps_state_of(h, c) ||
                !other_is_active(r, own)) { /* else that one hands it its state */
       claim(h, r);
     }

@@ -257,7 +257,7 @@ static bool must_pass_state_on(const ph_hub *h, const ph_row *r) {
   if (!h->self.leaving || !c || c->spec->durable || PH_BROKEN(NO_ANSWER)) return false;
   const ph_move *m = ph__move_of(c);
   if (m && m->state) return true;
-  return c->proc && c->proc->handover != PH_HANDS_NOTHING && ph__keeps_state(h);
+  return c->proc && c->proc->handover != PH_HANDS_NOTHING && ph__keeps_state_of(h, c);
 }
 
 size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {

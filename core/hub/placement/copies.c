@@ -137,7 +137,7 @@ ph_member *ph__copy_target(ph_hub *h, const ph_row *r) {
 
 static bool has_active_state(const ph_hub *h, const ph_row *r) {
   const ph_fact *own = ph__fact_find(r, &h->self);
-  return own && own->role && ph__keeps_state(h);
+  return own && own->role && r->child && ph__keeps_state_of(h, r->child);
 }
 
 /* True if only stalled nodes could take the active state, and no standby runs to receive it. */

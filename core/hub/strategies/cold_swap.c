@@ -38,7 +38,7 @@ static ph_move_how limits(const cold_swap *s) {
 
 static void move(void *self, ph_hub *h, ph_child *c) {
   ph_move_how how = limits(self);
-  if (keeps_state(self))
+  if (keeps_state(self) || ph__implies_handover(c))
     ph__move_with_state(h, c, &how);
   else
     ph__move_cold(h, c);
@@ -46,7 +46,7 @@ static void move(void *self, ph_hub *h, ph_child *c) {
 
 static void give_way(void *self, ph_hub *h, ph_child *c, ph_member *to) {
   ph_move_how how = limits(self);
-  if (keeps_state(self))
+  if (keeps_state(self) || ph__implies_handover(c))
     ph__merge_with_state(h, c, to, &how);
   else
     ph__end_cold(h, c);
@@ -54,7 +54,7 @@ static void give_way(void *self, ph_hub *h, ph_child *c, ph_member *to) {
 
 void ph__cold_swap_parts(ph_hub *h, ph_child *c, bool handover) {
   ph_move_how x = defaults;
-  x.handover = handover;
+  x.handover = handover || ph__implies_handover(c);
   x.parts = !ph__has_replicas(h, c->row);
   ph__move_with_state(h, c, &x);
 }

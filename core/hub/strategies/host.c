@@ -21,7 +21,7 @@ static void move(void *self, ph_hub *h, ph_child *c) {
 
 static void give_way(void *self, ph_hub *h, ph_child *c, ph_member *to) {
   (void)self;
-  if (ph__keeps_state(h))
+  if (ph__keeps_state_of(h, c))
     ph__merge_with_state(h, c, to, &ph__hot_with_state);
   else
     ph__end_cold(h, c);

@@ -33,10 +33,10 @@ static uint64_t patience(const void *self) {
   return ph__option_ms(((const hot_swap *)self)->max_defer_time);
 }
 
-static ph_move_how how(const void *self) {
+static ph_move_how how(const void *self, const ph_child *c) {
   const hot_swap *s = self;
   return (ph_move_how){.hot = true,
-                       .handover = keeps_state(self),
+                       .handover = keeps_state(self) || ph__implies_handover(c),
                        .confirm = s->confirm_handover != 0,
                        .retention = ph__option_ms(s->retention),
                        .data_wait = ph__option_ms(s->handover_data_wait),
@@ -44,12 +44,12 @@ static ph_move_how how(const void *self) {
 }
 
 static void move(void *self, ph_hub *h, ph_child *c) {
-  ph_move_how x = how(self);
+  ph_move_how x = how(self, c);
   ph__move_with_state(h, c, &x);
 }
 
 static void give_way(void *self, ph_hub *h, ph_child *c, ph_member *to) {
-  ph_move_how x = how(self);
+  ph_move_how x = how(self, c);
   ph__merge_with_state(h, c, to, &x);
 }
 

@@ -37,12 +37,9 @@ local HOW_TO_REFUSE = "The second result of handle_call is the new state, also i
   "To refuse a call, return gen_server.refusing(reason)"
 local MISPLACED = "%s has returned gen_server.refusing as a new state, so the server keeps its state, and nobody " ..
   "gets the error. A refusal is the first result of handle_call, or the value of gen_server.reply"
-local NO_HANDOVER = "phub never calls %s, because the children of this hub restart with a fresh state " ..
-  "when they move. To keep it, give the migration strategy the option handover = true"
 
 local checked = setmetatable({}, { __mode = "k" }) ---@type table<function, true>  by `init`
 local has_dropped = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
-local lacks_handover = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
 local has_wrong_results = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
 
 -- True once for each module of the program's. Its table may be made anew for each server.
@@ -136,16 +133,6 @@ function server_advice.starts(module)
     if name then
       program.advise(program.place_of(module[name]), "phub never calls %s: did you mean %s?", name, callback)
     end
-  end
-end
-
---- A server has started as a child of a hub that moves no states.
----@param module table
-function server_advice.moves_without_state(module)
-  if not is_first(lacks_handover, module) then return end
-  for _, name in ipairs { "prepare_handover_state", "alter_handover_state" } do
-    local fn = module[name]
-    if program.has_function(fn) then return program.advise(program.place_of(fn), NO_HANDOVER, name) end
   end
 end
 

@@ -173,6 +173,7 @@ function server.handle_info(self, message)
 end
 
 -- Monitors do not move, so the claims must not either, even if the hub hands states over.
+server._implies_handover = false
 function server.prepare_handover_state() return true end
 
 function server.alter_handover_state(self)

@@ -62,6 +62,7 @@ local rule_of = {
 -- nil: unlimited, or it has to be given.
 local function default_of(option)
   local value = option.default
+  if option.name == "handover" then return nil end -- each module decides, by its callbacks
   if option.type == "boolean" then return value ~= 0 end
   if option.type == "word" then return option.words[value + 1] end
   if option.type == "number" and value == math.huge then return nil end
@@ -88,7 +89,7 @@ local function called_as(definition, make, self)
   if type(self) ~= "table" or type(self.options) ~= "table" then return end
   local options = {}
   for name in pairs(definition.rules) do options[name] = self.options[name] end
-  if definition.rules.handover and self.handover == true then options.handover = true end
+  if definition.rules.handover and type(self.handover) == "boolean" then options.handover = self.handover end
   return make(options)
 end
 

@@ -96,7 +96,7 @@ function departures.by(strategy, hub, children)
   check_children(children)
   local how = assert(core.strategies_pack { strategy.name, strategy.version, strategy.options })
   local function has_yet_to_begin(child)
-    local begun, err = core.move_child(hub, child.spec.id, how)
+    local begun, err = core.move_child(hub, child.spec.id, how, strategy.options.handover == false)
     if begun == nil and err.code ~= "not_alive" then error(err) end -- else the hub has ended meanwhile
     return begun == false
   end

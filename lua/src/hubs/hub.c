@@ -66,6 +66,9 @@ static lph_hub *new_object(lua_State *L, lph_ctx *ctx, ph_hub_config *c, int con
   hub->id[hub->id_len] = '\0';
   luaL_setmetatable(L, LPH_HUB);
   lph_own_read(L, config, hub, c->own);
+  lua_getfield(L, config, "declines_handover");
+  hub->declines_handover = lua_toboolean(L, -1);
+  lua_pop(L, 1);
   lua_getfield(L, config, "needs_storage");
   hub->needs_storage = lua_toboolean(L, -1);
   lua_pop(L, 1);

@@ -4,6 +4,12 @@
 
 #include "lphub.h"
 
+/* True if the module at idx has a handover callback. Those of phub's own modules that only keep a
+ * state from moving are marked with `_implies_handover = false`. */
+bool lph_implies_handover(lua_State *L, int idx);
+/* If m brings a state that the server does not expect, answers m and returns true. After a rollback
+ * to a module without callbacks, the result of prepare_handover_state must not become its state. */
+bool lph_declines_state(lph_proc *lp, const ph_msg *m);
 /* The value at idx is the state to hand over; the server's timers and subscriptions go with it. One
  * that cannot travel is refused, which is logged by the hub. */
 void lph_hand_over(lph_proc *lp, lua_State *L, int idx, ph_ref from);

@@ -520,6 +520,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
   }
   if (m->cls == PH_C_TIMER && !lph_timer_fires(L, t->proc, m)) return -1;
   if (ph_msg_hands_over(m)) {
+    if (lph_declines_state(t->proc, m)) return -1;
     lph_timers_alter(t->proc);
     if (lph_is_ended_state(t->proc, m)) {
       hand_over_whole(L, t);
@@ -687,6 +688,7 @@ static int init_body(lua_State *L) {
 lph_proc *lph_server_new(lph_ctx *ctx, lua_State *L, ph_pid parent) {
   lph_module *m = module_get(ctx, L, 1);
   if (m->refs == 1) {
+    m->implies_handover = lph_implies_handover(L, 1);
     lua_pushvalue(L, 1);
     lph_advise(L, "server_starts", 1);
   }

@@ -67,13 +67,14 @@ void lph_own_migration(lua_State *L, lph_own *o) {
   o->table.migration.patience = patience;
 }
 
-/* move_child(hub, id, strategy) -> true, or false: it has to be tried again. strategy: a packed one
- * of phub's; nil: the default one */
+/* move_child(hub, id, strategy, declines_handover) -> true, or false: it has to be tried again.
+ * strategy: a packed one of phub's; nil: the default one */
 static int move_child(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   size_t len, n = 0;
   const char *id = lph_id_arg(L, 2, &len), *how = luaL_optlstring(L, 3, NULL, &n);
   if (!hub) return lph_no_hub(L);
+  if (lua_toboolean(L, 4)) ph_hub_decline_handover(hub->h, id, len);
   int err = ph_hub_move(hub->h, id, len, how, n);
   if (err && err != PH_EAGAIN) return lph_error(L, err, NULL);
   lua_pushboolean(L, !err);

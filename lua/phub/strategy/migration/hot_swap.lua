@@ -2,7 +2,7 @@
 local builtin = require "phub.strategy.builtin"
 
 ---@class phub.strategy.hot_swap.options
----@field handover? boolean  the new instance gets the state of the old one, default false
+---@field handover? boolean  the new instance gets the state of the old one; default: with a handover callback
 ---@field child_migration_timeout? number  ms that the new instance may take to start, default 10000
 ---@field retention? number  ms that the old instance then waits until the new one has its state, default 5000
 ---@field handover_data_wait? number  ms that an instance may take to give its state or to take one in, default 3000
