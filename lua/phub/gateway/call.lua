@@ -32,9 +32,10 @@ local call = {
 local returns_tables = setmetatable({}, { __mode = "k" })
 
 local MAX_KEY = 128
-local KEY_SECONDS = 24 * 3600
+local USER_KEY_SECONDS, BACKEND_KEY_SECONDS = 24 * 3600, 1000000000 -- at most
 local BAD_KEY = failure.bad_request(("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY))
 local BAD_LIFETIME = failure.bad_request "Phub-Key-Lifetime: a whole number of seconds expected, at least 1"
+local LONG_LIFETIME = "Phub-Key-Lifetime: at most %d seconds expected"
 local NEVER_RAN = { not_found = true, no_child = true, key_reused = true } -- among the errors of calls.recall
 local MIN_TIME_SHARE = 0.1 -- of the timeout, which `allow` leaves to the call
 local FROM_BACKEND = { kind = "backend" }
@@ -45,14 +46,17 @@ local FROM_BACKEND = { kind = "backend" }
 ---@return phub.gateway.failure?
 local function scope_key(wanted, sub)
   local key, seconds = wanted.key, wanted.key_seconds
+  local most_seconds = sub and USER_KEY_SECONDS or BACKEND_KEY_SECONDS
   if seconds then
     if seconds < 1 then return BAD_LIFETIME end
-    if seconds < KEY_SECONDS then wanted.key_lifetime = seconds * 1000 end
+    if seconds <= most_seconds then wanted.key_lifetime = seconds * 1000 end
   end
   if not key or wanted.plan.is_reader then
     wanted.key = nil
   elseif #key == 0 or #key > MAX_KEY then
     return BAD_KEY
+  elseif seconds and seconds > most_seconds then
+    return failure.bad_request(LONG_LIFETIME:format(most_seconds))
   elseif sub then
     wanted.key = "user:" .. #sub .. ":" .. sub .. ":" .. key
   else
