@@ -28,6 +28,9 @@ failure.suspended = setmetatable({}, { __mode = "k" })
 failure.restarting = {}
 
 local PAUSES = backoff(1000, 30000)
+-- For which a key keeps an error without an effect. A delayed copy of the request must not run after its caller has
+-- learnt that it has failed, but a repetition after a fix has to.
+local ERROR_LIFETIME_MS = 60000
 local ROLLED_BACK = "the callback has failed, and has had no effect"
 local SUSPENDED = "the callback has failed after an effect: it is suspended, and may complete later"
 
@@ -117,6 +120,8 @@ local function report_failure(self, run, reason, refusal)
   elseif type(message.from) == "table" and err == run.outbox_refusal then -- the key stays free for a repetition
     if caller then core.server_reply(caller, { outcome = { error = err } }) end
   elseif type(message.from) == "table" then
+    local is_temporary = self.exactly_once and not refusal and message.lifetime
+    if is_temporary then message.lifetime = math.min(message.lifetime, ERROR_LIFETIME_MS) end
     inbox.conclude(self, message, { error = err }, caller)
   elseif message.from and self.exactly_once and (not had_journal or self:checkpoint()) then
     core.once_refuse(message.from, err)
