@@ -142,15 +142,16 @@ describe("the first method of an actor", function()
 
   it("is no effect for its caller if it leaves the default state, or nothing", function()
     assert.equal("no_funds", refuse_after(function(self) return #self.log end))
-    assert.equal("no_funds", refuse_after(function()
-      actor.after(1, "note")
-      return nil, "no"
-    end))
+    assert.equal("no_funds", refuse_after(function() return nil, "no" end))
   end)
 
   it("is an effect if it does more", function()
     assert.equal("suspended", refuse_after(function(self) self.n = 0 end))
     assert.equal("suspended", refuse_after(function() actor.after(1000, "get") end))
+    assert.equal("suspended", refuse_after(function()
+      actor.after(1000, "get")
+      return nil, "no"
+    end))
     assert.equal("suspended", refuse_after(function() Wallet("bob", { cast = true }):deposit(1) end))
     assert.equal("suspended", refuse_after(function() Wallet "bob":deposit(1) end))
   end)
@@ -171,19 +172,21 @@ describe("the first method of an actor", function()
       assert.equal("sold_out", select(2, s:call("p", "buy")).reason)
       s:crash()
       assert.same({ debt = 1, log = { { "refund", n = 1 } } }, s:state())
-      assert.equal(0, s:count "discarded")
     end)
   end
 
-  it("leaves nothing if it refuses without an effect, and warns once if that discards a change", function()
-    local s <close> = stage.new { refuse = function(self, tries)
+  it("keeps the changes of a refusal without an effect, and leaves nothing if there are none", function()
+    local s <close> = stage.new { refuse = function(self, tries, ms)
       self.tries = tries
+      if ms then actor.after(ms, "note", "later") end
       Wallet "ann":get()
       return nil, "no"
     end }
     s:call("p", "refuse")
-    assert.equal(0, s:count "discarded")
-    for name = 1, 2 do s:call(name, "refuse", 1) end
-    assert.same({ false, false, 1 }, { s:state(), s:state(1), s:count "puppet:act has refused as its actor's first" })
+    s:call(1, "refuse", 1)
+    s:call(2, "refuse", nil, 5000)
+    s:crash()
+    assert.same({ false, { tries = 1, log = {} }, { log = { { "later", n = 1 } } } },
+      { s:state(), s:state(1), s:state(2) })
   end)
 end)

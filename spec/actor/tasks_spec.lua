@@ -122,14 +122,19 @@ describe("a task", function()
     assert.same({ lines[1], lines[1], "ran" }, lines)
   end)
 
-  it("does not start if its method fails, cancels it, deletes the actor or leaves none", function()
+  it("starts although its actor's first method refuses", function()
     local s <close> = start { work = function() write "ran" end, methods = {
-      refuse = function() actor.task "work" return nil, "no" end,
+      refuse = function() actor.task "work" return nil, "no" end } }
+    assert.equal("no", select(2, s:call "refuse").reason)
+    s:assert_clean()
+    assert.same({ "ran" }, s:diary())
+  end)
+
+  it("does not start if its method fails, cancels it or deletes the actor", function()
+    local s <close> = start { work = function() write "ran" end, methods = {
       fail = function() actor.task "work" error "as planned" end,
       regret = function() return actor.cancel_task(actor.task "work") end,
       quit = function() actor.task "work" actor.delete() end } }
-    assert.equal("no", select(2, s:call "refuse").reason)
-    assert.matches("no task is started", s.cluster:log())
     assert.is_true(select(2, s:call "fail").rolled_back)
     assert.is_true(s:call "regret")
     s:act "quit"

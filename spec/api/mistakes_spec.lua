@@ -303,7 +303,6 @@ describe("what is legal, but hardly meant, gets a warning", function()
   local BOX = 'local actor = require "phub.actor" local Box = actor("box", {}) function Box:ring() end\n'
 
   warns("a delay as a time", "use actor.after", ACTORS, BOX .. 'function Box:go() actor.at(60000, "ring") end --!')
-  warns("false, reason", "box:go has returned false", ACTORS, BOX .. 'function Box:go() return false, "no" end --!')
   warns("a timeout in seconds", "heartbeat_timeout is in milliseconds", [[
     phub.stop(hub) phub.node.start { name = "a@127.0.0.1", heartbeat_timeout = 60 } --!]])
 

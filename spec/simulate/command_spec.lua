@@ -40,10 +40,10 @@ describe("phub simulate", function()
   end)
 
   it("shows advice, which fails neither --strict nor a replay", function()
-    local app = box 'return false, "closed"'
+    local app = box 'actor.at(60000, "go") actor.cancel "go"'
     local code, out = simulate(save(app), "--strict --runs 2")
     assert.equal(0, code, out)
-    assert.matches("note: advice: app.lua:2: box:go has returned false", out)
+    assert.matches("note: advice: app.lua:2: .*use actor.after", out)
     require "phub.testing".replay(support.script(app))
   end)
 

@@ -15,7 +15,6 @@ local errors = require "phub.internal.error"
 local format = require "phub.rows.format"
 local helpers = require "phub.actor.base.helpers"
 local messages = require "phub.actor.base.messages"
-local mistakes = require "phub.actor.base.mistakes"
 local observers = require "phub.actor.observe.observers"
 local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
@@ -51,16 +50,18 @@ local function pack_as_json(result)
   return text and core.once_pack({ text, is_json = true }, "reply")
 end
 
--- A call gets true from a reader that returns nothing, but that must not end a wait.
-local function awaited_reply(value, reason, details) return messages.reply(value, reason, details) end
+-- A call gets true from a reader that returns nothing, but that must not end a wait. Nor must `false, "not yet"`.
+local function awaited_reply(value, reason, details)
+  if value == false then return { false } end
+  return messages.reply(value, reason, details)
+end
 
 local function call_method(reader, data, message)
   local def = reader.def
   local self = data or states.adopt(def, core.copy(def.state))
   local to_reply = message.is_awaited and awaited_reply or messages.reply
-  local reply, drops_reason, cause = to_reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
+  local reply, cause = to_reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
   if cause then messages.log_refusal(registry.id(def, reader.name), message, cause) end
-  if drops_reason then mistakes.warn_of_false(def, message[1]) end
   if reader.call then reader.call.reply = reply end
   return message.takes_json and pack_as_json(reply[1]) or once.pack(reply, "reply")
 end

@@ -24,6 +24,7 @@ local readers = require "phub.actor.readers"
 local recent_errors = require "phub.inspect.recent_errors"
 local records = require "phub.actor.state.records"
 local registry = require "phub.actor.base.registry"
+local release = require "phub.internal.release"
 local schedules = require "phub.actor.timers.schedules"
 local rows = require "phub.actor.state.rows"
 local states = require "phub.actor.state.states"
@@ -31,10 +32,6 @@ local timer_names = require "phub.actor.timers.timer_names"
 local users = require "phub.actor.presence.users"
 
 local server = {}
-
-local DISCARDED = "%s:%s has refused as its actor's first method, and has had no effect, so its changes and " ..
-  "timers are discarded, and no task is started. To keep them, return a value instead of a refusal, or create the " ..
-  "actor with another method"
 
 -- The state as tables. An instance whose state is packed does not keep them.
 local function data_of(instance)
@@ -52,14 +49,14 @@ end
 
 local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
 
--- A refused request must not create an actor, or anybody could fill the storage with such requests. But after an
--- effect, the state and the timers may be all that remembers a debt.
-local function survives_refusal(instance, method, data)
+-- A refusal that has changed nothing must not create an actor, or anybody could fill the storage with such requests.
+-- An event is no change, although it makes a record. 0.9.0 keeps changes only after an effect.
+local function survives_refusal(instance, data)
   local def, has_effect, has_timer = instance.def, once.effects()
-  local has_rows = instance.records or instance.transaction and instance.transaction:has_writes()
-  if not has_timer and not has_rows and is_default(def, data) then return has_effect and def.creators ~= nil end
-  if not has_effect then program.warn_once(program.place_of(def.methods[method]), DISCARDED, def.name, method) end
-  return has_effect
+  local has_rows = instance.transaction and instance.transaction:has_writes()
+  local has_changed = has_timer or has_rows or instance.task_changes or not is_default(def, data)
+  if has_changed then return has_effect or once.has_rules_of(release.V0_10) end
+  return has_effect and (def.creators or instance.records) ~= nil
 end
 
 -- Returns the reply to a message that is phub's own or is fenced, and nil if the message's method may run.
@@ -96,9 +93,8 @@ local function call_method(instance, plan, message)
   end
   instance.caller = message.caller
   instance.fields = data
-  local reply, drops_reason, cause = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
+  local reply, cause = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
   if cause then log_refusal(instance, message, reply, cause) end
-  if drops_reason and not def.is_hidden then mistakes.warn_of_false(def, message[1]) end
   instance.fields = false
   if instance.new_timers then dropped.check(instance, message[1]) end
   if instance.is_deleted then
@@ -109,7 +105,7 @@ local function call_method(instance, plan, message)
   if def.defaults then defaults.fill(def.defaults, data) end
   if instance.transaction then instance.transaction:finish() end
   if not instance.data then
-    if reply.reason ~= nil and not survives_refusal(instance, message[1], data) then return reply end
+    if reply.reason ~= nil and not survives_refusal(instance, data) then return reply end
     if def.presence then records.incarnation(instance) end
     instance.data = data
   end

@@ -28,6 +28,27 @@ static lua_State *getco(lua_State *L) {
   return co;
 }
 
+static const char catch_observer_key = 0;
+
+/* Shows the error on the top to lua/phub/once/replay/caught.lua, if a callback or a reader is
+ * catching it. A lack of memory or stack there must not replace the error [-0, +0]. */
+static void report_catch(lua_State *L, const lph_ctx *ctx) {
+  if (!ctx->has_once || ctx->closing || !lph_is_intercepted(ctx) || !lua_checkstack(L, 2)) return;
+  int top = lua_gettop(L);
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &catch_observer_key) == LUA_TFUNCTION) {
+    lua_pushvalue(L, top);
+    (void)lua_pcall(L, 1, 0, 0);
+  }
+  lua_settop(L, top);
+}
+
+/* set_catch_observer(fn) */
+static int set_catch_observer(lua_State *L) {
+  lua_settop(L, 1);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &catch_observer_key);
+  return 0;
+}
+
 /* ---- Waits that pass through -------------------------------------------------------------------
  */
 
@@ -261,6 +282,7 @@ static int resume_again(lua_State *L, int status, lua_KContext k) {
 static int resume_over(lua_State *L, lph_ctx *ctx, resumed r) {
   if (r.n == YIELDS) return yield_too(L, r, resume_again);
   if (lph_exiting(ctx)) return leave(L, ctx, lua_tothread(L, 1));
+  if (r.n < 0) report_catch(L, ctx);
   lua_pushboolean(L, r.n >= 0);
   if (r.n < 0) {
     lua_insert(L, -2);
@@ -424,6 +446,7 @@ static int pcall_over(lua_State *L, int status, lua_KContext k) {
   lph_ctx *ctx = (lph_ctx *)k;
   if (!went_wrong(status)) return lua_gettop(L);
   if (lph_exiting(ctx) && lph_has_code(L, -1, PH_EEXIT)) return lph_yield_exit(L);
+  report_catch(L, ctx);
   lua_pushboolean(L, 0);
   lua_insert(L, -2);
   return 2;
@@ -442,6 +465,7 @@ static int xpcall_over(lua_State *L, int status, lua_KContext k) {
   lph_ctx *ctx = (lph_ctx *)k;
   if (!went_wrong(status)) return lua_gettop(L) - 2;
   if (lph_exiting(ctx)) return lph_yield_exit(L);
+  report_catch(L, ctx);
   lua_pushboolean(L, 0);
   lua_insert(L, -2);
   return 2;
@@ -486,6 +510,7 @@ static int hold_callers(lua_State *L) {
 static const luaL_Reg core_functions[] = {{"hold_callers", hold_callers},
                                           {"resume_along", co_resume_along},
                                           {"resume_step", co_step},
+                                          {"set_catch_observer", set_catch_observer},
                                           {NULL, NULL}};
 
 void lph_open_coroutine(lph_ctx *ctx, lua_State *L) {

@@ -9,9 +9,10 @@ local helpers = {}
 
 local function remember(method, ...)
   local value, reason = ...
-  local instance = value == nil and reason ~= nil and not errors.is(reason) and
-    (context.current() or context.reader())
-  if instance then instance.refusal = messages.refusal(instance.def, method, messages.reply(...)) end
+  local instance = not value and reason ~= nil and not errors.is(reason) and (context.current() or context.reader())
+  if not instance then return ... end
+  local reply, caught_error = messages.reply(...)
+  if reply.reason ~= nil and not caught_error then instance.refusal = messages.refusal(instance.def, method, reply) end
   return ...
 end
 

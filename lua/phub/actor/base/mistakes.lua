@@ -7,9 +7,6 @@ local unserved = require "phub.actor.base.unserved"
 
 local mistakes = {}
 
-local FALSE_IS_A_RESULT = "%s:%s has returned false and a reason. That is a success with the result false, and the " ..
-  "reason is dropped. To refuse the call, return nil and the reason"
-
 --- "FILE:LINE: " of the nearest caller outside phub. Empty if tail calls have removed all of them.
 ---@return string
 function mistakes.place()
@@ -22,13 +19,6 @@ end
 function mistakes.raise(format, ...)
   unserved.forget()
   error(mistakes.place() .. format:format(...), 0)
-end
-
---- A method has returned `false, reason`.
----@param def phub.actor.definition
----@param method string
-function mistakes.warn_of_false(def, method)
-  program.advise(program.place_of(def.methods[method]), FALSE_IS_A_RESULT, def.name, method)
 end
 
 local function advice(word, known, plural)

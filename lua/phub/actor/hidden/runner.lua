@@ -95,7 +95,7 @@ local function end_job(instance, def, ok, ...)
     return { error = core.error(err.code, err.message) }
   end
   if select("#", ...) == 0 or is_rollback(...) then check_result_taken(job) end
-  local reply, _, cause = messages.reply(...)
+  local reply, cause = messages.reply(...)
   instance.call.reply = reply
   if reply.reason == nil then return { result = job.map and copy_result(job, reply[1]) } end
   if cause or not job.map then

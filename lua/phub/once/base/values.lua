@@ -14,6 +14,7 @@ local values = {}
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field changes? phub.once.changes  of a step: the fields of the state that its function has changed
 ---@field row_changes? phub.once.row_changes  of a step: the same for rows
+---@field caught? string[]  of a step, since 0.10.0: the errors among its results that its function has caught
 ---@field failed? true  of a start or stop: it has failed for some child
 ---@field is_pending? true  of a start or stop: the hub has accepted it
 

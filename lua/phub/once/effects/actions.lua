@@ -1,6 +1,7 @@
 -- The casts, calls and steps of a callback. Each gets its outcome from the journal, or is recorded and carried out.
 local admissions = require "phub.once.effects.admission"
 local callable = require "phub.internal.callable"
+local caught = require "phub.once.replay.caught"
 local changes = require "phub.once.replay.changes"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
@@ -272,6 +273,7 @@ local function run_own_step(self, run, fn, key)
   local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(run, fn)
   local outcome, has_failed = run_step(run, fn, key)
   note_changes(outcome)
+  outcome.caught = outcome.reply and caught.texts_in(outcome.reply)
   local has_changes = outcome.changes or outcome.row_changes
   if note_variables then note_variables(not has_changes) end
   local err = has_changes and select(2, core.once_pack(outcome, "the step's results and fields"))
@@ -354,6 +356,12 @@ local function take_step(self, run, number, fn, new, options)
 end
 actions.take_step = take_step
 
+-- What the function of a recorded step has done beside returning its results.
+local function repeat_step(self, outcome)
+  changes.assign(self, outcome)
+  for _, text in ipairs(outcome.caught or {}) do caught.add(text) end
+end
+
 local queries = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
 
 --- Declares that a step with this function only reads, and so is no effect.
@@ -381,7 +389,7 @@ function actions.step(self, run, name, fn, request, options)
   end
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
-  if entry.outcome then changes.assign(self, entry.outcome) end
+  if entry.outcome then repeat_step(self, entry.outcome) end
   local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
     take_step(self, run, number, fn, new, options)
   if outcome.is_interrupted then run.interruption = nil end -- a run is interrupted once

@@ -1,0 +1,65 @@
+-- The errors that the running callback or reader has caught. `return pcall(f)` looks like `return false, reason`, but
+-- the text of an error may have a secret. lua/src/preempt/coroutine.c reports each catch.
+local contexts = require "phub.once.base.context"
+local core = require "phub.core"
+
+local caught = {}
+
+local KEPT = 64 -- the latest ones, since a task may catch errors for months
+local LEAST_PART_BYTES = 8 -- a shorter text may be a part of another one by chance
+
+---@type table<table, { count: integer, [integer]: any }>  by run or reader
+local lists = setmetatable({}, { __mode = "k" })
+
+---@return table?
+local function catcher()
+  local self = core.once_instance(core.self())
+  return contexts.subject "reader" or self and self.run
+end
+
+--- Notes an error for the calling code.
+---@param err any
+function caught.add(err)
+  local owner = catcher()
+  if not owner then return end
+  local list = lists[owner] or { count = 0 }
+  lists[owner] = list
+  list[list.count % KEPT + 1] = err
+  list.count = list.count + 1
+end
+
+---@param value any
+---@param err any
+---@return boolean
+local function shows(value, err)
+  if rawequal(value, err) then return true end
+  local are_texts = type(value) == "string" and type(err) == "string"
+  return are_texts and #err >= LEAST_PART_BYTES and value:find(err, 1, true) ~= nil
+end
+
+--- True if the value is a caught error, or a text that contains one. Lua's "FILE.lua:LINE: " also gives an error away
+--- that a library has caught with the original pcall.
+---@param value any  not nil
+---@return boolean
+function caught.is_error(value)
+  local list = lists[catcher()]
+  for i = 1, list and math.min(list.count, KEPT) or 0 do
+    if shows(value, list[i]) then return true end
+  end
+  return type(value) == "string" and value:find "%.lua:%d+: " ~= nil
+end
+
+--- The caught texts that occur in a packed value, for a replay that gets the value without catching them.
+---@param packed string
+---@return string[]?
+function caught.texts_in(packed)
+  local list = lists[catcher()]
+  if not list then return nil end
+  local texts = {}
+  for i = 1, math.min(list.count, KEPT) do
+    if type(list[i]) == "string" and packed:find(list[i], 1, true) then table.insert(texts, list[i]) end
+  end
+  return texts[1] and texts
+end
+
+return caught
