@@ -9,6 +9,7 @@ local expression = {}
 ---@field days integer
 ---@field months integer
 ---@field weekdays integer  Sunday is bit 0
+---@field is_frequent boolean  the minute or the hour begins with `*`
 ---@field is_either_day boolean  a day matches by its number or by its weekday, instead of by both
 
 local MAX_LENGTH, MINUTES_PER_DAY = 1024, 24 * 60
@@ -105,6 +106,7 @@ function expression.parse(text, quotes)
     parsed[field.key] = bits
   end
   parsed.weekdays = parsed.weekdays | parsed.weekdays >> 7
+  parsed.is_frequent = words[1]:sub(1, 1) == "*" or words[2]:sub(1, 1) == "*"
   parsed.is_either_day = not words[3]:find "^%*" and not words[5]:find "^%*"
   if not has_any_date(parsed) then return nil, "day of month: none of the months has such a day" end
   return parsed, table.concat(words, " ")
