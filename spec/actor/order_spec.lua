@@ -120,19 +120,61 @@ describe("keys that are tables", function()
     assert.equal(0, s:count(WARNING))
   end)
 
-  it("get a warning for each line at which only addresses tell them apart, except in a step", function()
-    local s <close> = stage.new { script = function()
-      local twins, functions = { [{ n = 1 }] = 1, [{ n = 1 }] = 2 }, { [print] = 1, [error] = 2 }
-      for _ = 1, 2 do
-        keys_of(pairs(twins))
-        keys_of(pairs(functions))
-        local _ = next(twins)
-        keys_of(pairs { [print] = 1, [{}] = 2, a = 3 })
-        actor.step("free", function() keys_of(pairs(twins)) end)
+  local function twins() return { [{ n = 1 }] = 1, [{ n = 1 }] = 2 } end
+  local ACTIONS = {
+    step = function() actor.step("pay", function() end) end,
+    call = function() actor "puppet" "other":act "idle" end,
+    cast = function() actor "puppet"("other", { cast = true }):act "idle" end,
+  }
+
+  it("that only addresses tell apart make a step, call or cast in their loop an error", function()
+    local s <close> = stage.new({
+      idle = function() end,
+      pairs = function(_, kind) for _ in pairs(twins()) do ACTIONS[kind]() end end,
+      next = function(_, kind) for _ in next, { [print] = 1, [error] = 2 } do ACTIONS[kind]() end end,
+      nested = function(_, kind) for _ in pairs(twins()) do coroutine.wrap(ACTIONS[kind])() end end,
+    }, { rehearse = true })
+    for _, loop in ipairs { "pairs", "next", "nested" } do
+      for kind in pairs(ACTIONS) do
+        local _, err = s:call("p", loop, kind)
+        assert.is_true(err.rolled_back)
+        assert.matches("order_spec.lua:%d+: a replay would repeat or skip this " .. kind, tostring(err))
       end
-    end }
-    s:call("p", "script")
-    assert.equal(3, s:count(WARNING))
+    end
+  end)
+
+  it("that only addresses tell apart may be looped over, and get a warning only if an action follows", function()
+    local function sorted(set)
+      local keys, at = keys_of(pairs(set)), 0
+      table.sort(keys, function(a, b) return set[a] < set[b] end)
+      return function()
+        at = at + 1
+        return keys[at]
+      end, set
+    end
+    local s <close> = stage.new {
+      idle = function() end,
+      sum = function()
+        local sum = 0
+        for _, value in pairs(twins()) do sum = sum + value + 0 * os.time() end
+        return sum
+      end,
+      in_step = function()
+        actor.step("free", function() keys_of(pairs(twins())) end)
+        for _ in pairs { [print] = 1, [{}] = 2, a = 3 } do ACTIONS.step() end
+      end,
+      after = function()
+        for _, value in pairs(twins()) do
+          if value then break end
+        end
+        ACTIONS.step()
+        local _ = next(twins())
+        ACTIONS.call()
+        for _ in sorted(twins()) do ACTIONS.step() end
+      end,
+    }
+    assert.same({ 3, true, 0 }, { s:call("p", "sum"), s:call("p", "in_step"), s:count(WARNING) })
+    assert.same({ true, 3 }, { s:call("p", "after"), s:count(WARNING) })
     assert.matches("order_spec.lua:%d+: " .. WARNING, s.cluster:log())
   end)
 

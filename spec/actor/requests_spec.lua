@@ -172,17 +172,35 @@ describe("a request inside a step", function()
   end)
 end)
 
-it("a POST without a key in a spawned process logs one warning", function()
-  local s <close>, seen = start { notify = function()
-    process.spawn(function()
-      http.request { url = "https://bank.test/get" }
-      http.request { url = "https://bank.test/keyed", body = "", headers = { ["Idempotency-Key"] = "k" } }
-      http.request { url = "https://bank.test/bare", body = "" }
-    end)
-  end }
-  s.node:run(function() process.spawn(post, "outside", "") end)
-  for _ = 1, 2 do s:begin "notify" end
-  assert.same({ 7, 1 }, { #seen, s:count "has no Idempotency-Key" })
+describe("a POST without a key", function()
+  local function send_all(name)
+    http.request { url = "https://bank.test/get" }
+    http.request { url = "https://bank.test/keyed", body = "", headers = { ["Idempotency-Key"] = "k" } }
+    local _, err = http.request { url = "https://bank.test/bare", body = "" }
+    if err then require "phub.core".log("warn", name .. " gets " .. err.code) end
+  end
+
+  it("is refused and logged in a process that a method has spawned, directly or not", function()
+    local s <close>, seen = start { notify = function()
+      process.spawn(function()
+        send_all "child"
+        process.spawn(send_all, "grandchild")
+      end)
+    end }
+    s.node:run(function() process.spawn(post, "outside", "") end)
+    s:begin "notify"
+    assert.same({ 5, 1 }, { #seen, s:count "The request was not sent" })
+    assert.same({ 1, 1 }, { s:count ": child gets invalid_option", s:count "grandchild gets invalid_option" })
+  end)
+
+  it("is sent with one warning if a step has spawned the process", function()
+    local s <close>, seen = start { notify = function()
+      process.spawn(function() end)
+      actor.step("notify", function() process.spawn(send_all, "child") end)
+    end }
+    for _ = 1, 2 do s:begin "notify" end
+    assert.same({ 6, 1 }, { #seen, s:count "has no Idempotency-Key" })
+  end)
 end)
 
 describe("a coroutine that is left waiting suspends its method with a clear error, and breaks no invariant:", function()

@@ -36,6 +36,9 @@ local function declare()
     end)))
   end
   function Desk:subscribe() self.value = topic.subscribe "news" end
+  function Desk.subscribe_in_step() return actor.step("subscribe", function() return topic.subscribe "news" end) end
+  function Desk.read() return gen_server.get_state "tariff" end
+  function Desk.read_in_step() return actor.step("read", function() return gen_server.get_state "tariff" end) end
   function Desk.join()
     actor.emit("joined", true)
   end
@@ -106,14 +109,27 @@ describe("process.receive", function()
 end)
 
 describe("an actor", function()
-  it("that has subscribed to a topic gets one warning for the messages that it drops", function()
+  it("subscribes to a topic only in a step, and gets one warning for the messages that it drops", function()
     local cluster <close> = start()
-    cluster[1]:run(function()
-      assert(actor "desk" "d":subscribe())
+    local err = cluster[1]:run(function()
+      local _, err = actor "desk" "d":subscribe()
+      assert(actor "desk" "d":set(1) and actor "desk" "d":subscribe_in_step())
       for i = 1, 3 do topic.publish("news", i) end
+      return err
     end)
+    assert.matches("stray_messages_spec.lua:%d+: an actor would drop the messages of a topic", tostring(err))
     cluster:sleep(1000)
-    assert.equal(1, select(2, cluster:log():gsub("type desk has got a message of a topic, which is dropped", "")))
+    assert.equal(1, select(2, cluster:log():gsub("type desk has got a message, which is dropped", "")))
+  end)
+
+  it("reads the state of a server only in a step", function()
+    local cluster <close> = start()
+    local state, err = cluster[1]:run(function()
+      assert(gen_server.start({ init = function() return { cents = 5 } end }, nil, { name = "tariff" }))
+      return actor "desk" "d":read_in_step(), select(2, actor "desk" "d":read())
+    end)
+    assert.same({ cents = 5 }, state)
+    assert.matches("call gen_server.get_state inside a step", tostring(err))
   end)
 
   it("learns what it may not make during a coroutine's call", function()

@@ -137,7 +137,7 @@ describe("a task", function()
       quit = function() actor.task "work" actor.delete() end } }
     assert.is_true(select(2, s:call "fail").rolled_back)
     assert.is_true(s:call "regret")
-    s:act "quit"
+    assert.is_true(select(2, s:call "quit").rolled_back)
     s:assert_clean()
     assert.same({}, s:diary())
   end)

@@ -73,15 +73,16 @@ describe("a task", function()
     end)
   end
 
-  it("warns once if its method deletes the actor without cancelling it", function()
+  it("fails its method if that deletes the actor without cancelling it", function()
     local cluster <close>, call = start { tasks = { refund = function() end }, close = function(_, cancels)
       local id = actor.task "refund"
       if cancels then actor.cancel_task(id) end
       actor.delete()
     end }
     assert.same({ true, 0 }, { call("close", true), count_warnings(cluster) })
-    assert.same({ true, true, 1 }, { call "close", call "close", count_warnings(cluster) })
-    assert.matches("traps_spec.lua:%d+: club:close starts the task refund and deletes its actor", cluster:log())
+    local _, err = call "close"
+    assert.is_true(err.rolled_back)
+    assert.matches("traps_spec.lua:%d+: club:close starts the task refund and deletes its actor", tostring(err))
   end)
 
   it("warns once of a cancellable request inside a step", function()
@@ -102,7 +103,7 @@ describe("a task", function()
 end)
 
 describe("a timer", function()
-  it("with arguments warns once if its method deletes the actor, unless postponed, cancelled or a loop", function()
+  it("with arguments fails a method that deletes the actor, unless postponed, cancelled or a loop", function()
     local cluster <close>, call = start {
       open = function() actor.after(60000, "tick", 500) end,
       close = function(_, method, cancels)
@@ -113,19 +114,39 @@ describe("a timer", function()
     }
     assert(call "open" and call("close", "tick") and call("close", "tick", true) and call("close", "close"))
     assert.equal(0, count_warnings(cluster))
-    assert.same({ true, true, 1 }, { call("close", "tick"), call("close", "tick"), count_warnings(cluster) })
-    assert.matches("traps_spec.lua:%d+: club:close sets a timer for tick and deletes its actor", cluster:log())
+    local _, err = call("close", "tick")
+    assert.matches("traps_spec.lua:%d+: club:close sets a timer for tick and deletes its actor", tostring(err))
+  end)
+
+  it("that a deletion drops gets only a warning where an error would suspend the actor", function()
+    local function close()
+      actor.after(60000, "tick", 500)
+      actor.delete()
+    end
+    local cluster <close>, call = start {
+      close = close,
+      close_later = function() actor.after(0, "close") end,
+      pay_and_close = function()
+        actor.step("pay", function() end)
+        close()
+      end,
+    }
+    assert(call "pay_and_close" and call "close_later")
+    cluster:sleep(1000)
+    assert.same({ true, 2 }, { call "tick", count_warnings(cluster) })
   end)
 end)
 
 describe("a public signature", function()
-  local WARNINGS = { ["to: any, from: any"] = 1, ["to: any"] = 1, ["payer: any, to: any"] = 0, ["from: any"] = 0 }
-  for text, count in pairs(WARNINGS) do
-    it("warns only if the method has one of its names at another position: " .. text, function()
+  local STARTS = { ["to: any, from: any"] = false, ["to: any"] = false, ["payer: any, to: any"] = true,
+    ["from: any"] = true }
+  for text, starts in pairs(STARTS) do
+    it("stops the program only if the method has one of its names at another position: " .. text, function()
       local function pay(_, from, to) return { from, to } end
-      local cluster <close> = start { options = { public = { pay = text } }, pay = pay }
-      local expected = "warn: [^\n]*traps_spec.lua:%d+: to is parameter 2 of club:pay, but parameter 1 of its public"
-      assert.same({ count, count }, { count_warnings(cluster), select(2, cluster:log():gsub(expected, "")) })
+      local ok, result = pcall(start, { options = { public = { pay = text } }, pay = pay })
+      local _ <close> = ok and result or nil
+      local expected = "traps_spec.lua:%d+: to is parameter 2 of club:pay, but parameter 1 of its public"
+      assert.same({ starts, not starts }, { ok, tostring(result):find(expected) ~= nil })
     end)
   end
 end)

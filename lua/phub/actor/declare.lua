@@ -51,7 +51,7 @@ local declare = {}
 local MAX_TYPE, SLEEP_AFTER_MS = 64, 60000
 local UNDECLARED = 'actor type %s is not declared: write actor("%s", { ... }), or load the file that does'
 local MISPLACED = "%s is parameter %d of %s:%s, but parameter %d of its public signature. Arguments are passed by " ..
-  "position, so list them in the same order in both"
+  "position, so list them in the same order in both, or rename the method's parameter"
 
 local function is_type(value) return type(value) ~= "string" and 'a string such as "{ balance: integer }"' or nil end
 
@@ -328,7 +328,7 @@ local function check_parameter_order(def, method)
   for listed, param in ipairs((assert(signature.parse(def.public[method])))) do
     local position = positions[param.name]
     if position and position ~= listed then
-      program.warn_once(program.place_of(fn), MISPLACED, param.name, position, def.name, method, listed)
+      error(program.place_of(fn) .. ": " .. MISPLACED:format(param.name, position, def.name, method, listed), 0)
     end
   end
 end

@@ -98,7 +98,7 @@ local function call_method(instance, plan, message)
   instance.fields = false
   if instance.new_timers then dropped.check(instance, message[1]) end
   if instance.is_deleted then
-    if instance.task_changes then owner.warn_of_dropped(instance, message[1]) end
+    if instance.task_changes then owner.check_dropped(instance, message[1]) end
     instance.data = nil
     return reply
   end
@@ -361,6 +361,7 @@ function server.module(def)
     run_failed = run_failed,
     timer_replayed = timer_replayed,
     timer_discarded = timer_discarded,
+    drops_topics = not def.is_hidden,
     may_change_from = false,
     set_saved_state = set_saved_state,
     state_loaded = state_loaded,

@@ -11,7 +11,7 @@ local steps = {}
 local DIGEST_BYTES = 16
 local NOT_IDEMPOTENT = { POST = true, PATCH = true }
 local REPEATED = "%s has no Idempotency-Key, and is sent by a process that a method has spawned. A replay spawns " ..
-  "the process again, and so repeats the request: set that header, or send the request from a method or a timer"
+  "the process again, and so repeats the request: set that header, or send the request from a method or a task"
 local UNCANCELLABLE = "the option cancellable has no effect on %s, which is sent %s. Give the option to an " ..
   "actor.step for each request, or send the request from the task itself"
 
@@ -60,10 +60,17 @@ function SENDERS.elsewhere(request)
   return send_unrecorded(request, request.retry_for > 0 and once.new_id() or nil)
 end
 
+-- A spawned process often ignores its result, so the error is logged too.
+local function refuse_repetition(request)
+  program.warn_once(program.place(), REPEATED .. ". The request was not sent", request.name)
+  return core.refuse("invalid_option", "headers", REPEATED:format(request.name))
+end
+
 function SENDERS.spawned(request)
   warn_if_cancellable(request, "by a spawned process")
   if NOT_IDEMPOTENT[request.method] and not request.headers["idempotency-key"] then
-    program.warn_once(program.place(), REPEATED, request.name)
+    if core.once_is_respawned() then return refuse_repetition(request) end
+    program.warn_once(program.place(), REPEATED, request.name) -- a step may repeat it on purpose
   end
   return SENDERS.elsewhere(request)
 end

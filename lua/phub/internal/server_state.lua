@@ -12,6 +12,9 @@ local DEFAULT_MS = 5000
 ---@type fun(node: string, dest: phub.pid|string, ms: number): phub.pid?, phub.error?
 function server_state.ask_node(node) return nil, core.error("noconnection", node .. " is not in view") end
 
+--- Raises if the calling code must not read a state. phub.once replaces it.
+function server_state.check_caller() end
+
 --- The gen_server of this node with that pid or name.
 ---@param dest phub.pid|string
 ---@return phub.pid?
@@ -61,6 +64,7 @@ function server_state.get(dest, timeout)
   if timeout ~= nil and not (type(timeout) == "number" and timeout >= 0) then
     schema.argerror(2, "get_state", "number of milliseconds", timeout)
   end
+  server_state.check_caller()
   local deadline = core.now() + (timeout or DEFAULT_MS)
   local function ms_left() return math.max(0, deadline - core.now()) end
   local request = setmetatable({ op = "state" }, core.once_envelope)

@@ -526,6 +526,18 @@ static int intercept(lua_State *L) {
   return 0;
 }
 
+/* set_respawned(boolean), for the processes that the caller spawns from now on */
+static int set_respawned(lua_State *L) {
+  lph_proc *lp = lph_get(L)->cur->proc;
+  if (lp) lp->is_respawned = lua_toboolean(L, 1);
+  return 0;
+}
+
+static int is_respawned(lua_State *L) {
+  const lph_proc *lp = lph_get(L)->cur->proc;
+  return push_boolean(L, lp && lp->is_respawned);
+}
+
 static int is_intercepted(lua_State *L) {
   return push_boolean(L, lph_is_intercepted(lph_get(L)));
 }
@@ -607,6 +619,8 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_instance", instance},
                                      {"once_intercept", intercept},
                                      {"once_is_intercepted", is_intercepted},
+                                     {"once_set_respawned", set_respawned},
+                                     {"once_is_respawned", is_respawned},
                                      {"once_is_stopping", is_stopping},
                                      {"once_kind", kind},
                                      {"once_opening", opening},

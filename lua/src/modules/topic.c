@@ -6,6 +6,7 @@
 #include "hubs/hubs.h"
 #include "modules/modules.h"
 #include "process/handover.h"
+#include "process/once.h"
 #include "process/outbox.h"
 #include "topic/deliver.h"
 
@@ -83,6 +84,13 @@ static int topic_subscribe(lua_State *L) {
   if (rc) return lph_error(L, rc, NULL);
   lua_pushboolean(L, 1);
   return 1;
+}
+
+static int topic_subscribe_checked(lua_State *L) {
+  size_t n;
+  if (!lph_is_journalled(lph_get(L))) return topic_subscribe(L);
+  (void)check_name(L, &n); /* here, an error names the caller and not the interceptor */
+  return lph_intercept(L, "subscribe", topic_subscribe);
 }
 
 /* (name, options, bytes): with another limit on unread bytes, for a process that never moves. */
@@ -188,9 +196,9 @@ static int topic_subscribers(lua_State *L) {
 }
 
 static const luaL_Reg functions[] = {
-    {"subscribe", topic_subscribe},     {"subscribe_buffered", topic_subscribe_buffered},
-    {"unsubscribe", topic_unsubscribe}, {"publish", topic_publish},
-    {"subscribers", topic_subscribers}, {NULL, NULL}};
+    {"subscribe", topic_subscribe_checked}, {"subscribe_buffered", topic_subscribe_buffered},
+    {"unsubscribe", topic_unsubscribe},     {"publish", topic_publish},
+    {"subscribers", topic_subscribers},     {NULL, NULL}};
 
 void lph_open_topic(lph_ctx *ctx, lua_State *L) {
   ctx->packed.env = ctx->env;

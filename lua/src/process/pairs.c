@@ -80,13 +80,13 @@ static bool needs_anchor(const key *k) {
   return k->rank != STRING && k->rank != NUMBER;
 }
 
-/* ---- Keys that are objects. phub.once.replay.key_order decides for each run, and warns. */
+/* ---- Keys that are objects. phub.once.replay.key_order decides for each run. */
 
-static const char decide_key = 0, warn_key = 0; /* its functions, in the registry */
+static const char decide_key = 0, note_key = 0; /* its functions, in the registry */
 
 typedef enum rule {
   UNDECIDED,
-  NOT_REPLAYED, /* by address, without a warning */
+  NOT_REPLAYED, /* by address, without a note */
   BY_ADDRESS,
   BY_FIELDS,
 } rule;
@@ -213,10 +213,12 @@ static bool is_ordered_by_address(const key *a, const key *b) {
   return a->len == b->len && memcmp(a->text, b->text, a->len) == 0;
 }
 
-static void warn_of_addresses(lua_State *L, ordering *o) {
+/* `loop` is the absolute index of the traversal of `pairs`, or of the table of `next`. */
+static void note_addresses(lua_State *L, ordering *o, int loop) {
   if (!lph_is_journalled(o->ctx) || rule_of(L, o) == NOT_REPLAYED) return;
-  lua_rawgetp(L, LUA_REGISTRYINDEX, &warn_key);
-  lua_call(L, 0, 0);
+  lua_rawgetp(L, LUA_REGISTRYINDEX, &note_key);
+  lua_pushvalue(L, loop);
+  lua_call(L, 1, 0);
 }
 
 /* ---- Traversals */
@@ -265,7 +267,8 @@ static traversal *push_traversal(lua_State *L, ordering *o) {
   if (!is_sorted) qsort(t->keys, count, sizeof(key), compare);
   for (uint32_t i = 1; has_objects && i < count; i++) {
     if (!is_ordered_by_address(&t->keys[i - 1], &t->keys[i])) continue;
-    warn_of_addresses(L, o);
+    bool is_next = o->keeps_digests;
+    note_addresses(L, o, is_next ? 1 : lua_gettop(L));
     break;
   }
   return t;
@@ -285,7 +288,7 @@ static int advance(lua_State *L, traversal *t, int source, int list) {
 
 /* ---- pairs */
 
-/* upvalues: the table, its keys, the traversal */
+/* upvalues: the table, its keys, the traversal, which once/replay/unordered_loops.lua looks for */
 static int next_sorted(lua_State *L) {
   traversal *t = lua_touserdata(L, lua_upvalueindex(3));
   return advance(L, t, lua_upvalueindex(1), lua_upvalueindex(2));
@@ -377,7 +380,7 @@ static int first_key(lua_State *L, ordering *o) {
   }
   lua_settop(L, BEST);
   if (!is_found) return 1;
-  if (is_by_address) warn_of_addresses(L, o);
+  if (is_by_address) note_addresses(L, o, SOURCE);
   lua_pushvalue(L, BEST);
   lua_rawget(L, SOURCE);
   return 2;
@@ -463,10 +466,10 @@ static int begin_reader(lua_State *L) {
   return 0;
 }
 
-/* set_key_order(decide, warn) */
+/* set_key_order(decide, note) */
 static int set_key_order(lua_State *L) {
   lua_settop(L, 2);
-  lua_rawsetp(L, LUA_REGISTRYINDEX, &warn_key);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &note_key);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &decide_key);
   return 0;
 }

@@ -23,7 +23,10 @@ lph_proc *lph_proc_new(lph_ctx *ctx, const ph_behaviour *bh, ph_pid parent) {
   lph_proc *lp = p->data;
   lp->p = p;
   lp->parent = parent;
-  if (ctx->has_once) lp->intercepted = is_repeatable(ctx->cur->proc);
+  if (ctx->has_once && is_repeatable(ctx->cur->proc)) {
+    lp->intercepted = true;
+    lp->is_respawned = ctx->cur->proc->is_respawned && bh != &lph_server_bh;
+  }
   p->handover = bh == &lph_server_bh ? PH_HANDS_CALLS : PH_HANDS_MESSAGES;
   if (ctx->slices) ph_rt_standby(ctx->rt); /* there is somebody to give way to */
   return lp;

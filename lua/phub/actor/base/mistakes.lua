@@ -36,8 +36,7 @@ function mistakes.no_method(def, method)
     :format(def.name, schema.show(method), advice(method, def.methods, "methods"))
 end
 
-local DROPS = "an actor of type %s has got %s, which is dropped: an actor handles only calls, casts and timers. " ..
-  "Cast to the actor, or let a process that has subscribed do so"
+local DROPS = "an actor of type %s has got a message, which is dropped: an actor handles only calls, casts and timers"
 
 --- For a message that an actor's process has got between its methods.
 ---@param def phub.actor.definition
@@ -45,8 +44,7 @@ local DROPS = "an actor of type %s has got %s, which is dropped: an actor handle
 function mistakes.warn_of_message(def, message)
   local tag = type(message) == "table" and message[1]
   if def.is_hidden or tag == "EXIT" or tag == "DOWN" then return end
-  local is_of_topic = type(tag) == "string" and tag:find "^topic"
-  program.advise(def.place, DROPS, def.name, is_of_topic and "a message of a topic" or "a message")
+  program.advise(def.place, DROPS, def.name)
 end
 
 --- Raises unless the options follow the rules.

@@ -82,14 +82,14 @@ function owner.finish(instance)
   for _, id in ipairs(changes.cancelled) do once.cancel(jobs.child_id(instance.def.name, id)) end
 end
 
---- For a method that has returned, and has deleted its actor.
+--- Raises if a method that has returned, and has deleted its actor, has started a task.
 ---@param instance phub.actor.instance
 ---@param method string
-function owner.warn_of_dropped(instance, method)
+function owner.check_dropped(instance, method)
   local def = instance.def
   for _, job in ipairs(changes_of(instance).started) do
     if records.get(instance, TASKS, job.task) then
-      program.warn_once(program.place_of(def.methods[method]), DROPPED, def.name, method, job.name)
+      once.raise_mistake(program.place_of(def.methods[method]), DROPPED, def.name, method, job.name)
     end
   end
 end

@@ -1,6 +1,7 @@
--- Warns of a method that sets a new timer and deletes its actor, so that the timer never fires.
+-- Finds a method that sets a new timer and deletes its actor, so that the timer never fires.
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
+local once = require "phub.once"
 local program = require "phub.internal.program"
 
 local dropped = {}
@@ -20,16 +21,19 @@ function dropped.note_timer(name, method, ...)
   instance.new_timers[name] = method
 end
 
---- After a method that has set new timers. A timer for that method itself is a loop, which the deletion ends.
+--- After a method that has set new timers. A timer for that method itself is a loop, which the deletion ends. Another
+--- one may be needless, such as the next timeout of a game that is over. So an error must not suspend the actor.
 ---@param instance phub.actor.instance
 ---@param method string
 function dropped.check(instance, method)
   local def, timers = instance.def, assert(instance.new_timers)
   instance.new_timers = nil
   if not instance.is_deleted or def.name:find "^_" then return end
+  local would_suspend = once.run().message.timer or not once.may_refuse()
+  local report = would_suspend and program.advise or once.raise_mistake
   for name, target in pairs(timers) do
     if target ~= method and core.server_running_timer(name) then
-      program.warn_once(program.place_of(def.methods[method]), DROPPED, def.name, method, target)
+      report(program.place_of(def.methods[method]), DROPPED, def.name, method, target)
     end
   end
 end

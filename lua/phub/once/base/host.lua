@@ -98,6 +98,10 @@ DEFAULT.may_change_from = true
 ---@type boolean
 DEFAULT.has_durable_sleeps = false
 
+--- The server handles no message of a topic, so a callback must not subscribe.
+---@type boolean
+DEFAULT.drops_topics = false
+
 --- A cast to a child that has ended is dropped without a warning.
 ---@type boolean
 DEFAULT.outlives_targets = false

@@ -69,6 +69,8 @@ local runs = {}
 ---@field after_failure? function  a send that follows the save of a suspension, or of the removal of the journal
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field timer_names string[]  of those timers, if the run's own message is a timer
+---@field timer_facts? any[]  while rehearsals are on: see timers.recall
+---@field unordered_loops? phub.once.unordered_loops
 ---@field outbox_refusal? phub.error  that one of its casts has raised
 ---@field answers? table<string, integer>  how often each request inside a step has been answered
 ---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass

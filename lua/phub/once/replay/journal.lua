@@ -18,6 +18,7 @@ local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
 local rules = require "phub.once.replay.rules"
 local sleep_log = require "phub.once.replay.sleep_log"
+local unordered_loops = require "phub.once.replay.unordered_loops"
 local values = require "phub.once.base.values"
 
 local journal = {}
@@ -334,6 +335,7 @@ end
 ---@return integer  its number
 function journal.next_entry(self, run, new)
   check_may_go_on(self, run, new)
+  if run.unordered_loops then unordered_loops.check(run.unordered_loops, new) end
   if run.rehearses then return add(self, run, repeat_entry(self, run, new)) end
   local old = find(self, run, new)
   local heir = old and run.drawing and draws.pass_on(self, run, old)

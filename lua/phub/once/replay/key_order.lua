@@ -5,12 +5,8 @@
 local core = require "phub.core"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
-local program = require "phub.internal.program"
 
 local key_order = {}
-
-local UNORDERED = "a replay may visit these keys in another order, because only their addresses tell them apart. " ..
-  "Use strings or numbers as keys, such as ids, or keep a list"
 
 local function decide(self, run)
   return journal.is_retracing(self, run) and "address" or "fields"
@@ -24,7 +20,5 @@ function key_order.current()
   if not run or run.phase == "stepping" then return nil end
   return notes.of_message(self, run, "key_order", decide)
 end
-
-function key_order.warn() program.warn_once(program.place(), UNORDERED) end
 
 return key_order
