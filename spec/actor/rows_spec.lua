@@ -133,8 +133,9 @@ describe("rows", function()
     assert.is_true(call(c, "fill"))
     assert.equal("too_large", select(2, call(c, "put", "map", 65, MIB - 100)).reason)
     assert.equal("too_large", select(2, call(c, "grow")).reason)
-    for key = 1, 5 do assert.is_true(call(c, "put", "log", key, 300000)) end
-    assert.same({ 4, 5 }, (call(c, "keys", "log")))
+    for key = 1, 2 do assert.is_true(call(c, "put", "log", key, 300000)) end
+    assert.equal("too_large", select(2, call(c, "put", "log", 3, 300000)).reason)
+    assert.same({ 1, 2 }, (call(c, "keys", "log")))
     c[1]:run(function() actor "box"("b", { cast = true }):around_effect() end)
     c:sleep(1000)
     restart(c)

@@ -170,7 +170,8 @@ describe("a timer that a migration sets in place of a suspended one", function()
     function Feed:poll() %s self.polls = self.polls + 1 end
     function Feed:count() return self.polls end
   ]]
-  local MIGRATION = [[state_version = 2, migrate_state = function() actor.after(3600000, "poll") end]]
+  local MIGRATION =
+    [[state_version = 2, migrate_state = function() actor.cancel "poll" actor.after(3600000, "poll") end]]
   local AS_0_8_0 = [[require "phub.core".once_saved_due = function() end ]]
 
   local function write(path, ...)

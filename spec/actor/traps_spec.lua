@@ -194,27 +194,37 @@ end)
 
 describe("a timer", function()
   for kind, when in pairs { interval = 60000, cron = { cron = "* * * * *" } } do
-    it("warns once if it replaces a schedule by " .. kind, function()
+    it("runs beside a schedule by " .. kind .. " of the same call, until a cancel ends both", function()
       local cluster <close>, call = start {
-        plan = function()
+        plan = function(self, is_timer_first)
           actor.step("rehearsed", function() end)
-          actor.cancel "retry"
-          actor.after(5, "retry")
-          actor.every(when, "retry")
+          self.runs, self.had_timers = 0, actor.cancel("run", { 1 })
+          if is_timer_first then actor.after(5000, "run", { 1 }) end
+          actor.every(when, "run", { 1 })
+          if not is_timer_first then actor.after(1000, "run", { 1 }) end
+          actor.after(10000, "run", { 1 })
+          self.has_other = actor.cancel "tick"
         end,
-        retry = function() return actor.after(3600000, "retry") end,
+        run = function(self, list) self.runs = self.runs + list[1] end,
+        stop = function() return actor.cancel("run", { 1 }) end,
+        get = function(self) return self.runs end,
       }
-      call "plan"
-      call "plan"
-      assert.equal(0, count_warnings(cluster))
-      for _ = 1, 2 do
-        cluster:sleep(70000)
-        call "plan"
+      for _, is_timer_first in ipairs { true, false } do
+        assert(call("plan", is_timer_first))
+        cluster[1]:kill()
+        cluster[1]:start()
+        cluster:sleep(180500)
+        assert.equal(4, call "get")
       end
-      assert.equal(1, count_warnings(cluster))
-      assert.matches("traps_spec.lua:%d+: actor.after ends the schedule of club:retry", cluster:log())
+      assert(call "plan" and call "stop")
+      cluster:sleep(180000)
+      assert.same({ 0, false, 0 }, { call "get", call "stop", count_warnings(cluster) })
     end)
   end
+
+  it("beside a schedule is read from its stored name", function()
+    assert.same({ "run", "ann", { 1 }, n = 3 }, require "phub.actor.timers.timer_names".decode 'run("ann",{1=1}) once')
+  end)
 
   for difference, use in pairs {
     ["is lost"] = function(n) return n == 2 and actor.after(5000, "tick") end,

@@ -20,9 +20,11 @@ local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.base.registry"
+local room = require "phub.actor.timers.room"
 local rows = require "phub.actor.state.rows"
 local schedules = require "phub.actor.timers.schedules"
 local schema = require "phub.internal.schema"
+local slots = require "phub.actor.timers.slots"
 local starters = require "phub.actor.starters"
 local time_and_random = require "phub.actor.time_and_random"
 local timer_names = require "phub.actor.timers.timer_names"
@@ -51,8 +53,6 @@ local SAME_TIME_MS = 25 -- by which the due time of a timer may exceed the time 
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms
 local STEP_RULES = { limit = limits.rule, cancellable = schema.boolean, read_only = schema.boolean }
 local IN_1970 = "actor.at takes a time in ms since 1970, so %s means now. For a delay, use actor.after"
-local ENDS_SCHEDULE = "actor.%s ends the schedule of %s:%s, which has the same arguments. To keep both, give the " ..
-  "timer another argument or method. To end the schedule, call actor.cancel first"
 
 --- Starts the hub `actors` on this node, without waiting for other nodes. Raises if that fails.
 ---@param options? phub.actor.start_options
@@ -240,14 +240,8 @@ local function note_for_rehearsal(name, what, when)
   once.note_timer(name, what .. " " .. when)
 end
 
--- A rehearsal sees the timers that its first run has left.
-local function warn_of_ended_schedule(what, method)
-  local migrating = migration.current()
-  if not migrating and once.run().rehearses then return end
-  local def = (migrating or context.expect(what)).def
-  local place = program.place() or program.place_of(def.methods[method])
-  program.warn_once(place, ENDS_SCHEDULE, what, def.name, method)
-end
+-- The instance, unless the caller is a migration, which has to succeed.
+local function method_instance() return not migration.current() and context.current() or nil end
 
 -- True if the timer fires once, at that time.
 local function is_set_for(name, time)
@@ -264,8 +258,12 @@ local function set_timer(what, ms, ...)
   local name, note = timer_name(what, ...)
   if not has_timers() then return end
   note_for_rehearsal(name, what, ms)
-  if schedules.is_set(name) then warn_of_ended_schedule(what, (...)) end
-  if not migration.current() then dropped.note_timer(name, ...) end
+  name = slots.of_single(name)
+  local instance = method_instance()
+  if instance then
+    room.check(instance, name)
+    dropped.note_timer(name, ...)
+  end
   local trace = hub.is_traced and once.trace()
   if trace then note = timer_names.add_traceparent(note, trace_headers.traceparent(trace)) end
   local delay = what == "at" and ms + 0.0 - once.timer_time() or ms + 0.0
@@ -302,10 +300,14 @@ function actor.every(when, method, ...)
   local schedule = schedules.parse(when)
   local name, note = timer_name("every", method, ...)
   note_for_rehearsal(name, "every", type(schedule) == "table" and schedule.text or schedule)
-  if has_timers() then schedules.set(name, note, schedule) end
+  if not has_timers() then return end
+  local instance, displaced = method_instance(), slots.displaced(name)
+  if instance then room.check(instance, displaced or name) end
+  if displaced then slots.make_way(name) end
+  schedules.set(name, note, schedule)
 end
 
---- Cancels the timer with this method and these arguments. False if there is none.
+--- Cancels the timer and the schedule with this method and these arguments. False if there is neither.
 ---@param method string
 ---@param ... any
 ---@return boolean
@@ -313,8 +315,12 @@ function actor.cancel(method, ...)
   local name = timer_name("cancel", method, ...)
   note_for_rehearsal(name, "cancel", "")
   local migrating = migration.current()
-  if migrating and migrating.cancelled then migrating.cancelled[name] = true end
-  return has_timers() and phub.gen_server.cancel_timer(name) ~= false
+  local second = timer_names.second(name)
+  if migrating and migrating.cancelled then migrating.cancelled[name], migrating.cancelled[second] = true, true end
+  if not has_timers() then return false end
+  if not migrating then room.note_cancel(context.expect "cancel") end
+  local has_second = once.recall_of_timers(core.server_running_timer(second)) and phub.gen_server.cancel_timer(second)
+  return (phub.gen_server.cancel_timer(name) or has_second) and true or false
 end
 
 setmetatable(actor --[[@as table]], { __call = function(_, name, options)

@@ -26,6 +26,7 @@ local records = require "phub.actor.state.records"
 local registry = require "phub.actor.base.registry"
 local release = require "phub.internal.release"
 local schedules = require "phub.actor.timers.schedules"
+local room = require "phub.actor.timers.room"
 local rows = require "phub.actor.state.rows"
 local states = require "phub.actor.state.states"
 local timer_names = require "phub.actor.timers.timer_names"
@@ -186,13 +187,15 @@ local function handle_info(instance, event)
 end
 
 -- A run that has refused or was abandoned does not end its schedule, unless a deploy has removed the method.
-local function timer_discarded(instance, event)
+local function timer_discarded(instance, event, cause)
   local message = timer_message(event)
   if message and not instance.def.methods[message[1]] then
     gen_server.cancel_timer(event[2])
     return
   end
   local ok, err = pcall(renew, instance, event)
+  local is_replaced = not instance.replayed_timer.fired_at
+  if cause and room.is_lacking(cause) and not is_replaced then room.retry(event[2], event[3]) end
   if ok then return end
   local _, id = core.once_child()
   core.log("error", ("hub %s: child %s has lost a schedule: %s"):format(registry.HUB, id, core.text(err)))
@@ -261,7 +264,7 @@ server.timer_message, server.describe_message, server.new_call = timer_message, 
 -- Forgets what the last method has left in the instance.
 local function reset(instance, saved)
   instance.records, instance.task_changes, instance.ids = nil, nil, nil
-  if instance.new_timers then instance.new_timers = nil end
+  if instance.timer_totals then instance.timer_totals, instance.new_timers = nil, nil end
   instance.is_deleted, instance.refusal, instance.transaction = false, nil, nil
   instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
 end
@@ -361,6 +364,7 @@ function server.module(def)
     run_failed = run_failed,
     timer_replayed = timer_replayed,
     timer_discarded = timer_discarded,
+    lacks_room = room.is_lacking,
     drops_topics = not def.is_hidden,
     may_change_from = false,
     set_saved_state = set_saved_state,

@@ -113,7 +113,8 @@ local function report_failure(self, run, reason, refusal)
     values.failure("exit", "the callback has failed", reason).error
   journal.remove(self)
   if message.sender then
-    local for_cast = refusal and { outcome = values.DONE } or { failure = core.text(reason) }
+    local is_final = refusal and not self.host.lacks_room(refusal)
+    local for_cast = is_final and { outcome = values.DONE } or { failure = core.text(reason) }
     local answer = message.callback == "handle_cast" and for_cast or { outcome = { error = err } }
     if caller then core.server_reply(caller, answer) end
     if self.running_batch then batches.finish(self, self.running_batch, answer) end

@@ -6,6 +6,7 @@ local core = require "phub.core"
 local errors = require "phub.internal.error"
 local format = require "phub.rows.format"
 local indexes = require "phub.rows.index"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local transactions = {}
 
@@ -29,6 +30,7 @@ local transactions = {}
 ---@field store phub.rows.store
 ---@field rules phub.rows.rules
 ---@field may_refuse fun(): boolean  false once a refusal would suspend the actor
+---@field shares_room? fun(): boolean  false under the rules of 0.9.0, where `keep` drops only a collection's own rows
 ---@field collections table<string, phub.rows.collection>  those that the method has used
 ---@field count integer  of all collections
 ---@field bytes integer
@@ -39,17 +41,19 @@ local next = core.unordered_next
 
 local FULL =
   ("the actor is full: it can have %d rows and %d MiB in them"):format(format.MAX_ROWS, format.MAX_BYTES >> 20)
+transactions.FULL = FULL
 local LARGE = ("a row can have %d MiB"):format(format.MAX_ROW_BYTES >> 20)
 
 ---@param store phub.rows.store
 ---@param rules phub.rows.rules
 ---@param may_refuse fun(): boolean
+---@param shares_room? fun(): boolean  needed for writes
 ---@return phub.rows.transaction
-function transactions.new(store, rules, may_refuse)
+function transactions.new(store, rules, may_refuse, shares_room)
   local count, bytes = 0, 0
   for _, tally in next, store.tallies do count, bytes = count + tally.count, bytes + tally.bytes end
-  return setmetatable({ store = store, rules = rules, may_refuse = may_refuse, collections = {}, count = count,
-    bytes = bytes }, Transaction)
+  return setmetatable({ store = store, rules = rules, may_refuse = may_refuse, shares_room = shares_room,
+    collections = {}, count = count, bytes = bytes }, Transaction)
 end
 
 ---@param name string  of a declared collection
@@ -120,20 +124,56 @@ end
 
 local function exceeds(count, bytes) return count > format.MAX_ROWS or bytes > format.MAX_BYTES end
 
--- A collection with `keep` can make room by dropping its other rows. An actor that is beyond the limits may still shrink.
+-- The collection that drops rows if a write to `c`, which has `keep`, takes the actor beyond a total. That is the largest
+-- one with `keep`. There is none if those without take most of the room, or a few messages would be all that is kept.
+---@param c phub.rows.collection
+---@param count integer  of the actor's rows after the write
+---@return phub.rows.collection?
+local function donor_for(self, c, count)
+  if not self.shares_room() then return c end
+  local unit, limit = "bytes", format.MAX_BYTES
+  if count > format.MAX_ROWS then unit, limit = "count", format.MAX_ROWS end
+  local largest, fixed = c, self[unit]
+  for _, name in ipairs(sorted_keys(self.rules.rows)) do
+    local other = self.rules.rows[name].keep and self:collection(name)
+    if other then fixed = fixed - other.tally[unit] end
+    if other and other.tally[unit] > largest.tally[unit] then largest = other end
+  end
+  return fixed <= limit // 2 and largest or nil
+end
+
+-- True if the rows that are dropped after a write to a collection with `keep` make up for that write.
+local function makes_room(self, c, old, size, count, bytes)
+  if not self.shares_room() then
+    return not exceeds(old and 0 or self.count - c.tally.count + 1, self.bytes - c.tally.bytes + size)
+  end
+  if donor_for(self, c, count) or c.tally.count > c.keep then return true end
+  if old or c.tally.count < c.keep then return false end
+  local lowest = index_of(self, c):lowest()
+  return bytes - format.size(lowest, record_of(self, c, lowest)) <= math.max(self.bytes, format.MAX_BYTES)
+end
+
+-- An actor that is beyond the limits may still shrink.
 local function check_room(self, c, key, old, new)
-  local size = format.size(key, new)
-  if old and size <= format.size(key, old) then return end
-  local freed_rows, freed_bytes = old and 1 or 0, format.size(key, old)
-  if c.keep then freed_rows, freed_bytes = c.tally.count, c.tally.bytes end
-  local count = old and 0 or self.count - freed_rows + 1
-  if exceeds(count, self.bytes - freed_bytes + size) and self.may_refuse() then refuse(FULL) end
+  local size, freed = format.size(key, new), format.size(key, old)
+  if old and size <= freed then return end
+  local count, bytes = old and 0 or self.count + 1, self.bytes - freed + size
+  if not exceeds(count, bytes) or c.keep and makes_room(self, c, old, size, count, bytes) then return end
+  if self.may_refuse() then refuse(FULL) end
+end
+
+local function drop_lowest(self, c)
+  local key = index_of(self, c):lowest()
+  write(self, c, key, record_of(self, c, key), nil)
 end
 
 local function trim(self, c)
-  while c.keep and c.tally.count > 1 and (c.tally.count > c.keep or exceeds(self.count, self.bytes)) do
-    local key = index_of(self, c):lowest()
-    write(self, c, key, record_of(self, c, key), nil)
+  if not c.keep then return end
+  while c.tally.count > c.keep do drop_lowest(self, c) end
+  while exceeds(self.count, self.bytes) do
+    local donor = donor_for(self, c, self.count)
+    if not donor or donor.tally.count <= 1 then return end
+    drop_lowest(self, donor)
   end
 end
 

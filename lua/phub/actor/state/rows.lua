@@ -5,6 +5,7 @@ local format = require "phub.rows.format"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
 local program = require "phub.internal.program"
+local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
 local stores = require "phub.rows.store"
 local transactions = require "phub.rows.transaction"
@@ -48,6 +49,8 @@ local function check_declared(def, name)
     format.is_collection(name) and name or "messages")
 end
 
+local function shares_room() return once.has_rules_of(release.V0_10) end
+
 -- A replay skips a step, so a step may only read.
 ---@return phub.rows.transaction, phub.rows.collection
 local function open(self, operation, writes)
@@ -59,7 +62,7 @@ local function open(self, operation, writes)
   local transaction = instance.transaction
   if not transaction then
     instance.store = instance.store or stores.new(core.self())
-    transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], once.may_refuse)
+    transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], once.may_refuse, shares_room)
     instance.transaction = transaction
   end
   return transaction, transaction:collection(name_of(self))

@@ -11,6 +11,7 @@ local timer_names = { MAX_BYTES = 64 << 10 }
 local WORDS = { ["true"] = true, ["false"] = false, null = core.json_null }
 local LETTERS = { [core.json_object] = "o", [core.json_decoded] = "d" }
 local METATABLES = { o = core.json_object, d = core.json_decoded }
+local SECOND = " once"
 local PLAIN, TRACED = "-", "^%+(%x+%-%x+%-%x+%-%x%x)"
 
 local ESCAPES, BYTES = {}, {}
@@ -56,6 +57,11 @@ function timer_names.encode(message)
   return message[1] .. "(" .. table.concat(arguments, ",") .. ")", table.concat(letters):match "^.*[^-]"
 end
 
+--- The name of a single timer beside a schedule of the same call (slots.lua).
+---@param name string
+---@return string
+function timer_names.second(name) return name .. SECOND end
+
 ---@param note? string  from timer_names.encode
 ---@param traceparent string
 ---@return string
@@ -86,6 +92,7 @@ end
 ---@return phub.actor.message
 function timer_names.decode(name, note)
   local next_letter = (not core.once_has_old_rules() and note or ""):gsub(TRACED, ""):gmatch "."
+  if name:sub(-#SECOND) == SECOND then name = name:sub(1, -#SECOND - 1) end
   local method, at = name:match "^([^(]*)()"
   local message = { method, n = 1 }
   while at < #name - 1 do

@@ -82,6 +82,10 @@ DEFAULT.run_failed = nothing
 ---@type fun(state: any, raised: any): phub.error?
 DEFAULT.refusal_of = nothing
 
+--- True for a refusal that ends once other messages have made room. A cast that raises it stays in its outbox.
+---@type fun(refusal: phub.error): boolean
+DEFAULT.lacks_room = never
+
 --- Precedes the replay of a timer. `fired_at` is a wall time, and nil if a migration has cancelled or replaced the timer.
 ---@type fun(state: any, event: table, fired_at: integer?)
 DEFAULT.timer_replayed = nothing

@@ -5,6 +5,7 @@
 local backpressure = require "phub.once.delivery.backpressure"
 local core = require "phub.core"
 local notes = require "phub.once.replay.notes"
+local rehearsal = require "phub.once.replay.rehearsal"
 
 local timers = {}
 
@@ -22,6 +23,22 @@ end
 function timers.time()
   local self = notes.is_journalled() and core.once_instance(core.self())
   return core.wall() - (self and lag_of(self) or 0)
+end
+
+--- Returns a fact that the running callback has derived from its timers. A rehearsal sees the timers that the first run
+--- has left, so it gets that run's fact instead.
+---@generic T
+---@param fact T
+---@return T
+function timers.recall(fact)
+  local self = rehearsal.is_enabled() and core.once_instance(core.self())
+  local run = self and self.run
+  if not run then return fact end
+  run.timer_facts = run.timer_facts or {}
+  local number = #run.timer_facts + 1
+  if run.rehearses then fact = (run.rehearses.timer_facts or {})[number] end
+  run.timer_facts[number] = fact or false
+  return fact
 end
 
 -- A caller that gives `first` has measured it by the clock.
