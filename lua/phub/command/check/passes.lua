@@ -6,6 +6,7 @@ local effects = require "phub.command.check.effects"
 local entries = require "phub.backup.format.entries"
 local gaps = require "phub.backup.format.gaps"
 local findings = require "phub.command.check.findings"
+local lines = require "phub.command.check.lines"
 local markers = require "phub.command.check.markers"
 local progresses = require "phub.command.check.progress"
 local registry = require "phub.actor.base.registry"
@@ -72,6 +73,7 @@ local function check(input, progress)
   local scan = scans.new(found)
   read(input, progress, scan)
   scan:finish()
+  lines.check(found)
 
   local census = markers.new(found)
   if next(scan.to_load) then
