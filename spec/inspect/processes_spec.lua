@@ -92,7 +92,12 @@ describe("phub inspect", function()
       phub.gen_server.timer("sweep", 60000, { every = true })
       process.send_after(30000, process.self(), { "later" })
       phub.topic.subscribe "news"
+      phub.gen_server.timer(("x"):rep(250), 90000)
     end)
+    has(says(cluster[1], "inspect", "hall"), "\n  " .. ("x"):rep(200) .. "... %(250 bytes%) in ")
+    local code, text = phub_command(cluster[1], { "inspect", "hall", "--path", "messages", "--skip", "10001" })
+    assert.equal(1, code)
+    has(text, "at most 10000 messages")
     has(says(cluster[1], "inspect", "hall"), 'sends { "later" } in %d+%.%d s\n  sweep in %d+%.%d s, then every 60.0 s',
       "links %(2%):.*%(friend%)", "monitors %(1%):\n  %S+ %(watched%)", "monitored by %(1%):\n  %S+ %(watcher%)",
       "subscriptions %(1%):\n  news")
@@ -311,6 +316,23 @@ describe("phub inspect", function()
 end)
 
 describe("phub ps", function()
+  it("ranks by all pairs of a map, and marks a figure that is only a lower bound", function()
+    local cluster <close> = rooms(1)
+    cluster[1]:run(function()
+      local map, chain = {}, nil
+      for i = 1, 100000 do map["k" .. i] = { n = i } end
+      for _ = 1, 30000 do chain = { chain } end
+      for name, held in pairs { map = map, text = ("x"):rep(8 << 20), chain = chain } do
+        phub.process.register(name, phub.process.spawn(function()
+          local kept = held
+          phub.process.sleep(kept and math.huge)
+        end))
+      end
+    end)
+    has(says(cluster[1], "ps", "--processes", "--large"),
+      "\n%d[^\n]* map [^\n]*\n%d[^\n]* text [^\n]*\n>[^\n]* chain ")
+  end)
+
   it("lists the processes of all nodes, and ranks them by their queues and their memory", function()
     local cluster <close> = rooms()
     open(cluster[1], "jammed")

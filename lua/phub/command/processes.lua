@@ -12,13 +12,13 @@ local ANSWER_MS = 30000
 ---@field option string
 ---@field by phub.processes.measure
 ---@field title? string  of a further column
----@field text? fun(value: number): string
+---@field text? fun(value: number, row: phub.processes.row): string
 
 ---@type phub.command.measure[]
 local MEASURES = {
   { option = "busy", by = "busy", title = "BUSY", text = function(share) return ("%.1f %%"):format(share * 100) end },
   { option = "large", by = "memory", title = "MEMORY",
-    text = function(bytes) return ("%.1f KiB"):format(bytes / 1024) end },
+    text = function(bytes, row) return ("%s%.1f KiB"):format(row.has_more_memory and ">" or "", bytes / 1024) end },
   { option = "queued", by = "mailbox" },
 }
 
@@ -38,7 +38,7 @@ local function show(rows, measure)
   end
   if measure and measure.title then
     for i, line in ipairs(lines) do
-      table.insert(line, 1, i == 1 and measure.title or measure.text(rows[i - 1][measure.by]))
+      table.insert(line, 1, i == 1 and measure.title or measure.text(rows[i - 1][measure.by], rows[i - 1]))
     end
   end
   out.columns(lines)

@@ -3,6 +3,7 @@ local application = require "phub.inspect.application"
 local catalog = require "phub.find.catalog"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
+local sizes = require "phub.inspect.processes.sizes"
 local metrics = require "phub.inspect.metrics"
 local sorted_keys = require "phub.internal.sorted_keys"
 
@@ -39,9 +40,9 @@ local PARTS = { "states", "rows", "keys", "journals" }
 
 -- Moves the bytes of some of the process's tables from `states` to another part.
 local function split_off(child, part, tables, shared)
-  local before = core.memory(child.pid, shared) or 0
+  local before = sizes.of(child.pid, shared) or 0
   for _, value in ipairs(tables) do shared[value] = true end
-  local bytes = math.max(before - (core.memory(child.pid, shared) or 0), 0)
+  local bytes = math.max(before - (sizes.of(child.pid, shared) or 0), 0)
   for _, value in ipairs(tables) do shared[value] = nil end
   bytes = math.min(bytes, child.states)
   child.states = child.states - bytes
@@ -55,7 +56,7 @@ local function add_process(child, is_actor, shared)
   local instance = core.once_instance(child.pid)
   local actor = is_actor and instance and type(instance.state) == "table" and instance.state or {}
   if actor.def then shared[actor.def] = true end
-  child.states = child.states + (core.memory(child.pid, shared) or 0) + #(core.once_saved_state(child.pid) or "")
+  child.states = child.states + (sizes.of(child.pid, shared) or 0) + #(core.once_saved_state(child.pid) or "")
   if actor.store then split_off(child, "rows", { actor.store }, shared) end
   if actor.def then child.owner = instance.host.owner_of(actor) end
   if instance and instance.journal then

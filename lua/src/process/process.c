@@ -424,13 +424,13 @@ static void set_child(lua_State *L, const ph_proc *p) {
   lua_setfield(L, -2, "child");
 }
 
-/* On the top is what lph_modules_push has made. */
-static size_t memory_of(lph_ctx *ctx, lua_State *L, const ph_proc *p) {
-  size_t memory = ph_proc_memory(p);
-  if (!lph_is_lua(p)) return memory;
+static lph_estimate memory_of(lph_ctx *ctx, lua_State *L, const ph_proc *p, int modules,
+                              int counts) {
+  if (!lph_is_lua(p)) return (lph_estimate){ph_proc_memory(p), false};
   const lph_proc *lp = p->data;
-  return memory + sizeof *lp + (lp->task ? sizeof *lp->task : 0) +
-         lph_size(ctx, L, p, lua_gettop(L));
+  lph_estimate memory = lph_size(ctx, L, p, modules, counts);
+  memory.bytes += ph_proc_memory(p) + sizeof *lp + (lp->task ? sizeof *lp->task : 0);
+  return memory;
 }
 
 /* busy(pid) and memory(pid, modules()): these fields of `info` alone, for whoever asks many; nil:
@@ -447,14 +447,17 @@ static int process_modules(lua_State *L) {
   return 1;
 }
 
+/* A third argument is the `counts` of size.c. A second result says if this is a lower bound. */
 static int process_memory(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   luaL_checktype(L, 2, LUA_TTABLE);
-  lua_settop(L, 2);
+  lua_settop(L, 3);
   const ph_proc *p = ph_proc_find(ctx->sys, lph_check_pid(L, 1));
   if (!p) return 0;
-  lua_pushinteger(L, (lua_Integer)memory_of(ctx, L, p));
-  return 1;
+  lph_estimate memory = memory_of(ctx, L, p, 2, lua_istable(L, 3) ? 3 : 0);
+  lua_pushinteger(L, (lua_Integer)memory.bytes);
+  lua_pushboolean(L, memory.is_lower_bound);
+  return 2;
 }
 
 static int process_info(lua_State *L) {
@@ -465,7 +468,7 @@ static int process_info(lua_State *L) {
   lph_modules_push(L);
   const ph_proc *p = ph_proc_find(ctx->sys, pid);
   if (!p) return lph_error(L, PH_ENOPROC, NULL);
-  size_t memory = memory_of(ctx, L, p);
+  size_t memory = memory_of(ctx, L, p, lua_gettop(L), 0).bytes;
   lua_createtable(L, 0, 7);
   set_child(L, p);
   lua_Integer age = (lua_Integer)(ph_now(ctx->env) / PH_MS(1000)) - p->born;

@@ -7,7 +7,10 @@
  *
  * The time is limited, as many processes may be asked one after the other. Of a large table some
  * items are looked at, which stand for all of them. Where that is not enough, as in a long chain of
- * tables, the result is too small. */
+ * tables, the result is too small, and says so.
+ *
+ * Lua does not know how many pairs a table has. A caller who has more time counts those of the
+ * large tables itself, in turns, and measures again. */
 #include "process/lsched.h"
 
 enum {
@@ -28,6 +31,8 @@ enum {
 typedef struct measure {
   lua_State *L;
   int found, modules;
+  int counts;  /* 0, or a table of the numbers of pairs, by table. false: the caller has to count */
+  bool is_cut; /* the result is a lower bound */
   int count, at; /* of the tables found; the one under way */
   int looks, steps;
   double bytes;
@@ -102,12 +107,29 @@ static bool next_pair(lua_State *L, int table, size_t list) {
 static size_t count_pairs(measure *m, int table, size_t list) {
   lua_State *L = m->L;
   size_t pairs = 0;
-  for (push_start(L, table, list); m->steps > 0 && next_pair(L, table, list); lua_pop(L, 1)) {
+  bool has_more;
+  for (push_start(L, table, list); (has_more = next_pair(L, table, list)) && m->steps > 0;
+       lua_pop(L, 1)) {
     pairs++;
     m->steps--;
   }
   lua_settop(L, table);
+  m->is_cut |= has_more;
+  if (m->counts) {
+    lua_pushvalue(L, table);
+    has_more ? lua_pushboolean(L, false) : lua_pushinteger(L, (lua_Integer)pairs);
+    lua_rawset(L, m->counts);
+  }
   return pairs;
+}
+
+static size_t pairs_of(measure *m, int table, size_t list) {
+  lua_State *L = m->L;
+  lua_pushvalue(L, table);
+  bool is_known = m->counts && lua_rawget(L, m->counts) == LUA_TNUMBER;
+  size_t known = is_known ? (size_t)lua_tointeger(L, -1) : 0;
+  lua_settop(L, table);
+  return is_known ? known : count_pairs(m, table, list);
 }
 
 /* Looks into the next table that was found. */
@@ -119,7 +141,7 @@ static void open_table(measure *m) {
   lua_rawget(L, m->found);
   double weight = lua_tonumber(L, -1);
   lua_settop(L, table);
-  size_t list = lua_rawlen(L, table), pairs = count_pairs(m, table, list);
+  size_t list = lua_rawlen(L, table), pairs = pairs_of(m, table, list);
   int most = share < 1 ? 1 : share < ITEMS ? share : ITEMS;
   int items = min(most, list), others = min(most, pairs);
   m->bytes += weight * (TABLE + (double)list * ITEM + (double)pairs * PAIR);
@@ -182,11 +204,16 @@ void lph_modules_push(lua_State *L) {
   lua_rawset(L, set); /* package.loaded itself */
 }
 
-size_t lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p, int modules) {
+lph_estimate lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p, int modules, int counts) {
   const lph_proc *lp = p->data;
   luaL_checkstack(L, 10, NULL);
   lua_createtable(L, 2, 2);
-  measure m = {.L = L, .found = lua_gettop(L), .modules = modules, .looks = LOOKS, .steps = STEPS};
+  measure m = {.L = L,
+               .found = lua_gettop(L),
+               .modules = modules,
+               .counts = counts,
+               .looks = LOOKS,
+               .steps = STEPS};
   look_at_messages(&m, ctx, p);
   if (lp->state) {
     lph_slot_push(ctx, L, lp->state);
@@ -195,5 +222,5 @@ size_t lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p, int modules) {
   if (lp->task) look_at_locals(&m, lp->task->L);
   while (m.at < m.count && m.looks > 0) open_table(&m);
   lua_settop(L, m.found - 1);
-  return (size_t)m.bytes;
+  return (lph_estimate){(size_t)m.bytes, m.is_cut || m.at < m.count};
 }

@@ -2,6 +2,7 @@
 local activity = require "phub.inspect.processes.activity"
 local core = require "phub.core"
 local mailboxes = require "phub.inspect.processes.mailboxes"
+local sizes = require "phub.inspect.processes.sizes"
 local stacks = require "phub.inspect.processes.stacks"
 
 local list = {}
@@ -25,6 +26,7 @@ local MAX_FRAMES = 30 -- in which the program's innermost one is looked for
 ---@field received integer
 ---@field busy? number  the share of a core that it uses now; only if the rows are ranked by that
 ---@field memory? integer  only in a ranking
+---@field has_more_memory? true  that figure is a lower bound
 
 ---@alias phub.processes.measure "busy"|"memory"|"mailbox"|"received"
 
@@ -81,7 +83,7 @@ end
 
 function MEASURES.memory()
   local modules = core.modules()
-  return function(pid) return core.memory(pid, modules) end
+  return function(pid) return (sizes.of(pid, modules)) end
 end
 
 -- The first readings are kept in a list, because a table with so many keys would stop the node while it grows.
@@ -128,7 +130,9 @@ function list.rank(pids, by, most, keeps_zeros)
   for _, entry in ipairs(ranked) do
     local row = core.undisturbed(read_row, entry.pid, names)
     if row then
-      row.memory = core.memory(entry.pid, modules)
+      local bytes, is_lower_bound = sizes.of(entry.pid, modules)
+      row.memory = bytes
+      row.has_more_memory = is_lower_bound or nil
       row[by] = entry.value
       table.insert(rows, row)
     end

@@ -134,6 +134,14 @@ local function read_head(pid, names)
   return result, view, ties
 end
 
+--- The name of an actor's timer contains its arguments.
+---@param name string
+---@return string
+local function shorten(name)
+  local shown = outline.of(name, "timer", BRIEF, {})
+  return type(shown) == "table" and ("%s... (%d bytes)"):format(shown.part, shown.size) or name
+end
+
 ---@param result phub.processes.report
 local function add_ties(result, ties)
   for _, name in ipairs { "links", "monitors", "monitored_by" } do
@@ -144,7 +152,11 @@ local function add_ties(result, ties)
   result.timers = list_of(ties.timers, function(timer)
     if mailboxes.is_own(timer) then return nil end
     local item = { ms = timer.ms, every_ms = timer.every_ms }
-    if timer.kind == "timer" then item.name = timer.value[2] else item.value = outline_message(timer, "timer", {}) end
+    if timer.kind == "timer" then
+      item.name = shorten(timer.value[2])
+    else
+      item.value = outline_message(timer, "timer", {})
+    end
     return item
   end)
 end
@@ -184,7 +196,10 @@ local function add_part(result, pid, view, query)
     result.children = read_children(pid, query.skip or 0, result.cuts)
     if not result.children then return core.error("not_found", result.pid .. " is no supervisor") end
   elseif query.root == "messages" and not query.steps[1] then
-    result.messages = read_messages(pid, math.min(query.skip or 0, MAX_MESSAGE_INDEX), result.cuts)
+    if (query.skip or 0) > MAX_MESSAGE_INDEX then
+      return core.error("invalid_option", ("skip: at most %d messages can be skipped"):format(MAX_MESSAGE_INDEX))
+    end
+    result.messages = read_messages(pid, query.skip or 0, result.cuts)
   elseif query.root == "messages" then
     result.part, err = read_message_part(pid, query, result.cuts)
   elseif view.kind ~= "gen_server" then
