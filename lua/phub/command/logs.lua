@@ -1,5 +1,6 @@
 local command = require "phub.command"
 local core = require "phub.core"
+local link = require "phub.command.base.link"
 local out = require "phub.command.base.print"
 
 local LOOK_MS = 1000
@@ -52,11 +53,14 @@ return {
     local read, told = {}, {}
     while true do
       local answer, err = node:ask { "logs", read, given.level }
+      if not answer and given.follow then
+        node = link.reopen(node, err, given.at)
+        if node then answer, err = node:ask { "logs", read, given.level } end
+      end
       if not answer then return command.failed(err) end
       tell_silent(answer, told)
       for _, line in ipairs(next_lines(answer, read)) do show(line, given.json) end
-      if not given.follow then return end
-      io.stdout:flush()
+      if not (given.follow and out.flush()) then return end
       core.sleep(LOOK_MS)
     end
   end,

@@ -2,6 +2,7 @@
 local command = require "phub.command"
 local core = require "phub.core"
 local lines = require "phub.command.base.lines"
+local link = require "phub.command.base.link"
 local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
@@ -51,7 +52,8 @@ local function show_next(node, cursors, as_json)
   end
 end
 
-local function run(given, node)
+---@return phub.error?  nil if the output cannot be written
+local function follow(given, node)
   local cursors, reported, err = {}, {}, nil
   core.spawn(function()
     local question = { "tail", "keep_open", core.node_self(), { target = given[1], has_args = given.args } }
@@ -65,7 +67,16 @@ local function run(given, node)
     core.sleep(LOOK_MS)
     err = next(reported) and show_next(node, cursors, given.json) or err
   end
-  return err and command.failed(err)
+  return err
+end
+
+local function run(given, node)
+  while true do
+    local err = follow(given, node)
+    if not err then return nil end
+    node = link.reopen(node, err, given.at)
+    if not node then return command.failed(err) end
+  end
 end
 
 return {

@@ -113,7 +113,7 @@ local function wait_for(entry, timeout, each)
       core.park(entry, timeout)
     end
     if i > entry.received then
-      if entry.is_down then return nil, core.error("noconnection", entry.node .. " has gone") end
+      if entry.is_down then return nil, core.error("noconnection", "the connection to " .. entry.node .. " is lost") end
       return nil, core.error("node_receive_timeout", entry.node .. LATE)
     end
     local said = entry.parts[i]

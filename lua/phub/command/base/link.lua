@@ -191,4 +191,16 @@ function link.fallbacks(cluster, wanted)
   return chosen_address and chosen_address .. "," .. targets or targets
 end
 
+--- Connects again after `err`, if that is a lost connection. A node drops a command that was suspended for a while.
+---@param lost phub.command.link
+---@param err phub.error
+---@param wanted? string
+---@return phub.command.link?
+function link.reopen(lost, err, wanted)
+  if err.code ~= "noconnection" or clusters.is_connected(lost.node) then return nil end
+  local node = link.open(link.fallbacks({ nodes = { lost.node } } --[[@as phub.cluster_identity]], wanted))
+  if node then out.complain "the connection was lost for a while, so lines may be missing" end
+  return node
+end
+
 return link
