@@ -2,6 +2,7 @@
 -- `phub shell` and the other tools that look into a node, with real processes, signals and a terminal.
 local json = require "dkjson"
 local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"
@@ -49,9 +50,61 @@ describe("in a node with --shell,", function()
     assert.matches("near <eof>", (select(3, run("shell", "-e", "if true then"))))
     assert.matches("os.exit would end the node", (select(3, run("shell", "-e", "os.exit(1)"))))
     assert.matches("process has ended.*: gone", (select(3, run("shell", "-e", 'process.exit "gone"'))))
-    local piped = start "shell"
-    piped:write 'for i = 1, 2 do\nprint(i)\nend\nerror "stop"\nprint(3)\n'
-    assert.same({ 1, "1\n2\n" }, { piped:wait(MS).code, piped.out })
+  end)
+
+  --- Runs `phub shell` with a redirection of the system's shell.
+  local function redirect(redirection, ...)
+    local process = gateway.own(os_process.start("sh", { args = { "-c", 'exec "$@" ' .. redirection, "sh",
+      os_process.interpreter(), "lua/bin/phub", "shell", "--at", node.name, ... } }))
+    return process:wait(MS).code, process.out, process.errors
+  end
+
+  it("a piped script is one chunk, however an editor has saved it", function()
+    local function pipe(text)
+      local path = folders.new() .. "/script.lua"
+      folders.write(path, text)
+      return { redirect("<" .. path) }
+    end
+    local SCRIPT = 'local n = 3\r\n- 1\r\nprint(n)\r\nif n then return end\r\nprint "late"\r\n'
+    for _, text in ipairs { SCRIPT, "\xEF\xBB\xBF#!lua\n" .. SCRIPT, "\xFF\xFE" .. SCRIPT:gsub(".", "%0\0") } do
+      assert.same({ 0, "2\n", "" }, pipe(text))
+    end
+    assert.same({ 0, "3\n", "" }, pipe '#"abc"')
+    assert.same({ 1, "1\n", "shell:3: stop\n" }, pipe '#!lua\nprint(1)\nerror "stop"\nprint(3)\n')
+    assert.same({ 1, "" }, { table.unpack(pipe "print(1)\nif then\n", 1, 2) })
+    assert.matches("larger than 16 MiB", (select(3, redirect "</dev/zero")))
+  end)
+
+  it("an input ends when its output cannot be written", function()
+    for _, code in ipairs { 'print "short"', 'while true do print(("x"):rep(20000)) end' } do
+      local status, _, errors = redirect(">/dev/full", "-e", code)
+      assert.equal(1, status)
+      assert.matches("cannot be written", errors)
+    end
+  end)
+
+  it("an input cannot read the node's input, and finds a process by its printed pid", function()
+    for _, code in ipairs { "io.read()", "io.lines()", "io.stdin:read()", "io.input():read()" } do
+      assert.matches("would block the node", (select(3, run("shell", "-e", code))))
+    end
+    assert.equal("#!", evaluate 'io.lines("lua/bin/phub", 2)()':sub(1, 2))
+    assert.equal("true\n", evaluate "to_pid(tostring(process.self())) == process.self()")
+    assert.matches("no such process", (select(3, run("shell", "-e", 'to_pid(phub.node.self() .. ".999999")'))))
+  end)
+
+  it("a tail goes on after the node has dropped its connection", function()
+    evaluate [[local tail = require "phub.inspect.tail"
+      local answer = tail.answer
+      function tail.answer(say, name, reader, ...)
+        _G.reader = reader
+        return answer(say, name, reader, ...)
+      end]]
+    local tail = start("tail", "hall")
+    tail:expect_error("waiting for methods", MS)
+    evaluate 'require "phub.core".node_disconnect(reader)'
+    tail:expect_error("lines may be missing.*waiting for methods", MS)
+    evaluate 'phub.call("rooms", "hall", { "add", 0 })'
+    tail:expect("handle_call", MS)
   end)
 
   for _, signal in ipairs { "int", "kill" } do
@@ -65,7 +118,7 @@ describe("in a node with --shell,", function()
   end
 
   it("a terminal has line editing and a history, and Ctrl-C returns to the prompt", function()
-    local terminal = gateway.own(os_process.start("python3", { env = { TERM = "xterm", LC_ALL = "C.UTF-8" },
+    local terminal = gateway.own(os_process.start("python3", { env = { TERM = "xterm", LC_ALL = "C" },
       args = { "spec/support/terminal.py", os_process.interpreter(), "lua/bin/phub", "shell", "--at", node.name } }))
     local function type_keys(keys, expected)
       terminal.errors = ""
@@ -76,7 +129,7 @@ describe("in a node with --shell,", function()
     type_keys("x = 4\r", "\n> ")
     type_keys("x * 1\27[D1\r", "\n44\r\n> ")
     type_keys("\27[A\r", "\n44\r\n> ")
-    type_keys('#"é"\r', "\n2\r\n> ")
+    type_keys('#"é\t"\r', "\n3\r\n> ")
     type_keys('print "be" process.sleep(1e9)\r', "\nbe\r\n")
     type_keys("\3", "interrupted\r\n> ")
     type_keys("half", "half")

@@ -8,6 +8,7 @@ local future = require "phub.future"
 local node_options = require "phub.internal.node_options"
 local outline = require "phub.inspect.values.outline"
 local render = require "phub.inspect.values.render"
+local targets = require "phub.inspect.processes.targets"
 
 local shell = {}
 
@@ -90,11 +91,43 @@ end
 
 -- ---- Inputs
 
+local function refuse_input()
+  error("reading the node's standard input would block the node. Put the value into a variable of the shell", 2)
+end
+
+---@return table  `io` without the standard input
+local function new_io()
+  local own = setmetatable({ stdin = setmetatable({}, { __index = refuse_input }) }, { __index = io })
+  function own.input(...)
+    local file = io.input(...)
+    return file == io.stdin and own.stdin or file
+  end
+  function own.read(...) return own.input():read(...) end
+  function own.lines(path, ...)
+    if path then return io.lines(path, ...) end
+    return own.input():lines(...)
+  end
+  return own
+end
+
+--- The pid of a living process, from the text that the shell or `phub ps` has printed.
+---@param text string
+---@return phub.pid
+local function to_pid(text)
+  local node = type(text) == "string" and targets.parse_pid(text)
+  if not node then error('to_pid: a text such as "<one@127.0.0.1.42>" expected', 2) end
+  local found, err = require "phub.node".async(node, "phub.inspect.processes.targets", "find", text):await()
+  if not (found and found[1]) then error(("to_pid: %s: %s"):format(text, err or "there is no such process"), 2) end
+  return found[1].pid
+end
+
 ---@param session phub.shell.session
 ---@param modules table<string, string>  by the variable that has each
 ---@return table
 local function new_env(session, modules)
   local env = setmetatable({ os = setmetatable({}, { __index = os }) }, { __index = _G })
+  env.io = new_io()
+  env.to_pid = to_pid
   for variable, module in pairs(modules) do env[variable] = require(module) end
   function env.print(...) session:write(line_of(table.pack(...), text_of)) end
   function env.os.exit() error("os.exit would end the node. Ctrl-D leaves the shell", 2) end
@@ -128,7 +161,10 @@ end
 function Session:evaluate(chunk)
   local ok, err = xpcall(function()
     local results = table.pack(chunk())
-    results.n = math.min(results.n, MAX_RESULTS)
+    if results.n > MAX_RESULTS then
+      results[MAX_RESULTS + 1] = ("(%d more)"):format(results.n - MAX_RESULTS)
+      results.n = MAX_RESULTS + 1
+    end
     if results.n > 0 then self:write(line_of(results, text_of)) end
   end, describe_error)
   core.undisturbed(function()

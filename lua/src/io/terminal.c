@@ -68,9 +68,16 @@ static char *get_prompt(EditLine *line) {
   return editor.prompt;
 }
 
+/* libedit decodes the keys by the locale, and in the C locale it drops every byte above 127. */
+static bool choose_locale(void) {
+  const char *name = setlocale(LC_CTYPE, "");
+  bool is_ascii = !name || strcmp(name, "C") == 0 || strcmp(name, "POSIX") == 0;
+  return !is_ascii || setlocale(LC_CTYPE, "C.UTF-8");
+}
+
 static bool open_editor(void) {
   HistEvent event;
-  (void)setlocale(LC_CTYPE, ""); /* for characters of several bytes */
+  if (!choose_locale()) return false;
   editor.line = el_init("phub", stdin, stdout, stderr);
   editor.history = history_init();
   if (!editor.line || !editor.history) return false;
@@ -78,6 +85,7 @@ static bool open_editor(void) {
   el_set(editor.line, EL_HIST, history, editor.history);
   el_set(editor.line, EL_PROMPT, get_prompt);
   el_set(editor.line, EL_EDITOR, "emacs");
+  el_set(editor.line, EL_BIND, "^I", "ed-insert", NULL); /* a tab would be dropped */
   return true;
 }
 
@@ -122,7 +130,7 @@ static int edit_end(lua_State *L) {
 /* read_input(), when the input is readable -> some bytes; nothing at its end. Unlike io.read, it
  * keeps none in a buffer that polling would miss. */
 static int read_input(lua_State *L) {
-  char bytes[4096];
+  char bytes[16384];
   ssize_t n = read(STDIN_FILENO, bytes, sizeof bytes);
   if (n == 0 || (n < 0 && errno != EINTR && errno != EAGAIN)) return 0;
   lua_pushlstring(L, bytes, n < 0 ? 0 : (size_t)n);

@@ -16,18 +16,22 @@ end
 
 local lost -- why output could not be written
 
----@param text string
-function out.line(text)
-  local ok, err = io.stdout:write(text, "\n")
+---@param ... string
+function out.write(...)
+  local ok, err = io.stdout:write(...)
   if not ok then lost = err end
 end
+
+---@param text string
+function out.line(text) out.write(text, "\n") end
 
 --- Has all output been written?
 ---@return boolean
 ---@return string? problem
 function out.flush()
   local ok, err = io.stdout:flush()
-  return ok ~= nil and not lost, lost or err
+  if not ok then lost = lost or err end -- the C library drops what it could not write
+  return not lost, lost
 end
 
 ---@param value any

@@ -1,6 +1,7 @@
 -- `phub shell`. The node's side is phub/inspect/shell.lua.
 local command = require "phub.command"
 local core = require "phub.core"
+local encoding = require "phub.internal.encoding"
 local future = require "phub.future"
 local out = require "phub.command.base.print"
 local terminal = require "phub.command.shell.terminal"
@@ -8,6 +9,7 @@ local terminal = require "phub.command.shell.terminal"
 local INTERRUPTED_CODE = 130 -- as after SIGINT
 local CHECK_MS = 50 -- for Ctrl-C
 local READ_MS = 86400000 -- an input may block its node, and a lost connection is noticed anyway
+local MAX_SCRIPT_BYTES = 16 << 20
 local MODULES = { phub = "phub", process = "phub.process", gen_server = "phub.gen_server" }
 local LEAVES = { exit = true, quit = true, ["os.exit()"] = true }
 
@@ -15,6 +17,7 @@ local LEAVES = { exit = true, quit = true, ["os.exit()"] = true }
 ---@field node phub.command.link
 ---@field ending phub.future.object  of the input that runs, with its last event
 ---@field lost? phub.error  why the shell has ended
+---@field has_dropped_lines? boolean
 local Client = {}
 Client.__index = Client
 
@@ -29,7 +32,8 @@ function Client:show_events()
       local text = unfinished .. (event.output or "")
       local is_whole = event.outcome or text:sub(-1) == "\n"
       unfinished = is_whole and "" or text:match("[\xC0-\xFF][\x80-\xBF]*$", -4) or ""
-      terminal.write(io.stdout, text:sub(1, #text - #unfinished))
+      out.write(terminal.plain(text:sub(1, #text - #unfinished)))
+      if not out.flush() then self.lost = core.error("io", "the input is ended, because its output is lost") end
       if event.outcome then self.ending:resolve(event) end
     end
   end
@@ -37,9 +41,10 @@ function Client:show_events()
     local dropped, err = self.node:ask({ "shell", "read", core.node_self() }, READ_MS, show)
     if dropped and dropped > 0 then
       out.complain(("%d lines are lost, because the output is too slow"):format(dropped))
+      self.has_dropped_lines = true
     end
-    self.lost = err
-  until err
+    self.lost = self.lost or err
+  until self.lost
 end
 
 --- A second Ctrl-C gives up on a node that the input blocks.
@@ -47,6 +52,7 @@ end
 ---@return "ok"|"error"|"interrupted"|"incomplete"|"abandoned"|"lost"
 ---@return string? error
 function Client:run(code)
+  if core.take_interrupt() then return "interrupted" end
   self.ending = future.new()
   local ending, interrupts = self.ending, 0
   core.spawn(function()
@@ -71,43 +77,64 @@ end
 function Client:report(outcome, err)
   if outcome == "ok" then return command.DONE end
   if outcome == "lost" or self.lost then return command.failed(self.lost) end
-  terminal.write(io.stderr, (err or "interrupted") .. "\n")
+  io.stderr:write(terminal.plain(err or "interrupted"), "\n")
   return err and command.NO or INTERRUPTED_CODE
+end
+
+---@return fun(): boolean  whether to give up the wait for input
+function Client:giving_up()
+  return function() return self.lost ~= nil or core.take_interrupt() end
 end
 
 -- Reads lines until they are a whole input, and runs that. Returns nothing at the end of all input.
 function Client:read_and_run()
-  local function gives_up() return self.lost ~= nil or core.take_interrupt() end
   local code, outcome, err
   repeat
-    local line = terminal.read_line(code and ">> " or "> ", gives_up)
-    if not line and terminal.is_interactive() then out.line "" end
+    local line = terminal.read_line(code and ">> " or "> ", self:giving_up())
+    if not line then out.line "" end
     if line == false then return self.lost and "lost" or "interrupted" end
     if not line then return code and "error", err end
     if not code and LEAVES[line] then return nil end
     code = code and code .. "\n" .. line or line
     outcome, err = self:run(code)
   until outcome ~= "incomplete"
-  if outcome == "ok" and code:find "^%s*local%s[^\n]*$" and terminal.is_interactive() then
+  if outcome == "ok" and code:find "^%s*local%s[^\n]*$" then
     out.complain "a local variable ends with its input. Without `local`, it stays in this shell"
   end
   return outcome, err
 end
 
--- A script that is piped in stops at its first failure.
 ---@return integer
 function Client:prompt()
-  local is_interactive = terminal.is_interactive()
-  if is_interactive then
-    out.line(out.plain(("%s in %s. Ctrl-C ends an input, and Ctrl-D leaves."):format(_VERSION, self.node.node)))
-  end
+  out.line(out.plain(("%s in %s. Ctrl-C ends an input, and Ctrl-D leaves."):format(_VERSION, self.node.node)))
   while true do
     local outcome, err = self:read_and_run()
     if not outcome then return command.DONE end
     local code = self:report(outcome, err)
-    local is_fatal = self.lost or outcome == "abandoned" or not is_interactive and outcome ~= "ok"
-    if is_fatal then return code end
+    if self.lost or outcome == "abandoned" then return code end
   end
+end
+
+--- Stops at the first failure.
+---@param chunks string[]
+---@return integer
+function Client:run_all(chunks)
+  for _, code in ipairs(chunks) do
+    local exit_code = self:report(self:run(code))
+    if exit_code ~= command.DONE then return exit_code end
+  end
+  return self.has_dropped_lines and command.NO or command.DONE
+end
+
+--- A script is one chunk, so its locals last, and a syntax error comes before any effect.
+---@return integer
+function Client:run_script()
+  local text = terminal.read_all(MAX_SCRIPT_BYTES, self:giving_up())
+  if not text then return self:report(self.lost and "lost" or "interrupted") end
+  if #text > MAX_SCRIPT_BYTES then
+    return self:report("error", ("the script is larger than %d MiB, and has not run"):format(MAX_SCRIPT_BYTES >> 20))
+  end
+  return self:run_all { (encoding.decode(text):gsub("^#![^\n]*", "")) }
 end
 
 ---@param node phub.command.link
@@ -119,19 +146,17 @@ local function run(given, node)
   if ok then ok, err = core.catch_interrupts() end
   if not ok then return command.failed(assert(err)) end
   core.spawn(function() self:show_events() end)
-  if not given.e then return self:prompt() end
-  for _, code in ipairs(given.e) do
-    local exit_code = self:report(self:run(code))
-    if exit_code ~= command.DONE then return exit_code end
-  end
+  if given.e then return self:run_all(given.e) end
+  if terminal.is_interactive() then return self:prompt() end
+  return self:run_script()
 end
 
 return {
   summary = "opens a Lua prompt inside a node that was started with --shell",
   notes = [[
 An input runs in a process of the node, so it may wait. An expression prints its values. Variables stay in this shell,
-which begins with `phub`, `process` and `gen_server`. Ctrl-C ends the running input, and Ctrl-D leaves.
-With -e, or with a script on the standard input, the first error ends the command with the exit code 1.]],
+which begins with `phub`, `process`, `gen_server` and `to_pid`. Ctrl-C ends the running input, and Ctrl-D leaves.
+A script on the standard input is one chunk, like the code of -e. An error in either gives the exit code 1.]],
   asks = true,
   options = { e = { value = "CODE", several = true, help = "run this code instead of a prompt; may be repeated" } },
   check = function(given)

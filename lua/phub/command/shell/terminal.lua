@@ -1,4 +1,4 @@
--- The lines that a user types, or that a script pipes in. Other processes run while a line is awaited.
+-- The lines that a user types, or the script that is piped in. Other processes run while input is awaited.
 local core = require "phub.core"
 local out = require "phub.command.base.print"
 
@@ -54,13 +54,30 @@ end
 function terminal.read_line(prompt, gives_up)
   out.flush()
   if core.edit_begin(prompt) then return read_edited(gives_up) end
-  if terminal.is_interactive() then io.stdout:write(prompt):flush() end
+  out.write(prompt)
+  out.flush()
   return read_plain(gives_up)
 end
 
---- Writes the output of a node. Of the control characters, only line breaks and tabs take effect.
----@param file file*
+--- Reads to the end of the input, or until it is longer than `max_bytes`.
+---@param max_bytes integer
+---@param gives_up fun(): boolean
+---@return string?  nil: the wait was given up
+function terminal.read_all(max_bytes, gives_up)
+  local parts, size = {}, 0
+  while size <= max_bytes do
+    if not await_input(gives_up) then return nil end
+    local bytes = core.read_input()
+    if not bytes then break end
+    table.insert(parts, bytes)
+    size = size + #bytes
+  end
+  return table.concat(parts)
+end
+
+--- The output of a node, in which only line breaks and tabs remain of the control characters.
 ---@param text string
-function terminal.write(file, text) file:write((text:gsub("[^\n\t]+", out.plain))):flush() end
+---@return string
+function terminal.plain(text) return (text:gsub("[^\n\t]+", out.plain)) end
 
 return terminal
