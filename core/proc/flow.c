@@ -9,9 +9,9 @@
  * takes no more messages from other nodes. The link of a node that goes on sending is reset, so
  * that both ends know of the loss.
  *
- * Local senders are suspended only for messages by id, and at the much higher PH_MAX_BY_ID_BYTES,
- * because two processes that wait for each other's mailbox make no progress until their timeouts.
- * The node then plays both parts, and sends no frames.
+ * Local senders are suspended only for calls and messages by id, and at the much higher
+ * PH_MAX_BY_ID_BYTES, because two processes that wait for each other's mailbox make no progress
+ * until their timeouts. The node then plays both parts, and sends no frames.
  */
 #include <string.h>
 

@@ -127,6 +127,10 @@ int ph_wait_room(ph_waiter *w, ph_pid to, uint64_t due) {
 }
 
 int ph_wait_room_named(ph_waiter *w, const char *name, size_t n, ph_nodeent *node, uint64_t due) {
+  if (!node || node->index == PH_SELF) {
+    ph_pid pid = ph_whereis(w->sys, name, n);
+    return pid ? ph_wait_room(w, pid, due) : PH_ENOPROC;
+  }
   return wait_room(w, node, &(ph__dest){.name = name, .n = n}, due);
 }
 
@@ -220,6 +224,8 @@ static void put_states_first(ph_proc *p) {
 }
 
 static int call_local(ph_sys *s, ph_pid from, ph_proc *p, ph_msg *m, ph_waiter *w, uint64_t due) {
+  bool needs_room = m->by_id || m->cls == PH_C_CALL;
+  if (needs_room && ph__is_full_by_id(p)) return PH_EBUSY;
   if (!p || ph__deaf(p, m->cls)) {
     settle(w, p && p->served && m->needs ? PH_EAGAIN : PH_ENOPROC, NULL, NULL);
     ph_msg_free(s, m);
@@ -281,10 +287,8 @@ size_t ph_calls_end(ph_sys *s) {
 int ph_call(ph_sys *s, ph_pid from, ph_pid to, ph_msg *m, ph_waiter *w, uint64_t due) {
   int rc = ph_is_pid(to) ? check_call(w, m) : PH_EINVAL;
   if (rc) return rc;
-  if (ph_id_node(to) == PH_SELF) {
-    ph_proc *p = ph__proc_at(s, ph_id_serial(to));
-    return m->by_id && ph__is_full_by_id(p) ? PH_EBUSY : call_local(s, from, p, m, w, due);
-  }
+  if (ph_id_node(to) == PH_SELF)
+    return call_local(s, from, ph__proc_at(s, ph_id_serial(to)), m, w, due);
   ph_nodeent *e = ph__node_of(s, to);
   if (!e) return PH_EINVAL;
   return call_remote(s, from, e, &(ph__dest){.serial = ph_id_serial(to)}, m, w, due);

@@ -215,6 +215,10 @@ int lph_wait_reply(lua_State *L, lph_task *t);
  * (packed). NULL and *err on failure, with the path as in lph_pack. Raises for lack of memory. */
 ph_msg *lph_msg(lph_ctx *ctx, lua_State *L, int idx, ph_class cls, bool remote, char *path,
                 size_t path_size, int *err);
+/* The same, but a local message gets the estimated memory of its copy as its length, so that it
+ * counts towards the limit of a mailbox. */
+ph_msg *lph_weighed_msg(lph_ctx *ctx, lua_State *L, int idx, ph_class cls, bool remote,
+                        char path[LPH_PATH], int *err);
 ph_pid lph_self(lph_ctx *ctx); /* the process in whose name Lua code runs now */
 /* L has sent a message to that process: a sender never waits for one of its own node, but whoever
  * is far ahead of it gives way soon. */

@@ -53,6 +53,22 @@ describe("messages by id to a local child that does not read", function()
     assert.equal(accepted + 1, hub:call("slow", "count", 60000))
   end))
 
+  for _, way in ipairs { "pid", "name" } do
+    it("share the limit with calls by " .. way, with_child(function(hub, child)
+      local pid, message = hub:get_pid "slow", ("x"):rep(MIB)
+      assert(process.register("slow", pid))
+      local server = way == "pid" and pid or "slow"
+      assert(hub:cast("slow", "blocks"))
+      for _ = 1, 140 do assert.is_nil((phub.gen_server.call(server, message, 1))) end
+      assert.near(128, process.info(pid).mailbox, 2)
+      assert.equal("timeout", select(2, phub.gen_server.call(server, "count", 1)).code)
+      local waiting = phub.future.async(phub.gen_server.call, server, "count", 60000)
+      process.yield()
+      child.allowed = 1
+      assert.equal(1, waiting:await())
+    end))
+  end
+
   it("count the memory of tables", with_child(function(hub)
     local numbers = {}
     for i = 1, MIB // 16 do numbers[i] = 1 end

@@ -197,15 +197,21 @@ static int answered(lua_State *L, int status, lua_KContext k) {
   return t->err == PH_ENOPROC && !t->reason ? no_process(L) : lph_wait_reply(L, t);
 }
 
+static bool is_remote(lua_State *L, lph_ctx *ctx) {
+  lph_dest to;
+  lph_check_dest(ctx, L, 1, &to);
+  return to.remote;
+}
+
 static int call_xon(lua_State *L, int status, lua_KContext k) {
   (void)status;
   lph_task *t = (lph_task *)k;
-  if (t->err == PH_ETIMEOUT) return lph_error(L, PH_EBUSY, NULL);
+  if (t->err == PH_ETIMEOUT && is_remote(L, t->ctx)) return lph_error(L, PH_EBUSY, NULL);
   if (t->err < 0) return lph_error(L, t->err, NULL);
   return call(L, t->ctx, t->call.since, (uint64_t)lua_tointeger(L, 4));
 }
 
-/* The way to the node is full: the stack keeps the due time meanwhile. */
+/* The mailbox, or the way to its node, is full: the stack keeps the due time meanwhile. */
 static int call_later(lua_State *L, lph_ctx *ctx, const lph_dest *to, lph_call noted,
                       uint64_t due) {
   lua_settop(L, 3);
@@ -234,7 +240,7 @@ static int call(lua_State *L, lph_ctx *ctx, uint64_t since, uint64_t due) {
   lph_task *t = lph_wait_begin(L, ctx);
   if (lph_waits_itself(t) && is_own(ctx, &to)) return lph_calling_self(L);
   memcpy(path, "message", sizeof "message");
-  ph_msg *m = lph_msg(ctx, L, 2, PH_C_CALL, to.remote, path, sizeof path, &rc);
+  ph_msg *m = lph_weighed_msg(ctx, L, 2, PH_C_CALL, to.remote, path, &rc);
   if (!m) return lph_error(L, rc, "%s", path);
   if (to.name)
     rc = ph_call_named(ctx->sys, lph_self(ctx), to.name, to.len, to.node, m, &t->w, due);

@@ -162,6 +162,18 @@ ph_msg *lph_msg(lph_ctx *ctx, lua_State *L, int idx, ph_class cls, bool remote, 
   return NULL;
 }
 
+ph_msg *lph_weighed_msg(lph_ctx *ctx, lua_State *L, int idx, ph_class cls, bool remote,
+                        char path[LPH_PATH], int *err) {
+  ctx->copied = (int64_t)ctx->max_message;
+  ctx->copied_tables = 0;
+  ph_msg *m = lph_msg(ctx, L, idx, cls, remote, path, LPH_PATH, err);
+  if (m && m->form == PH_F_HOST) {
+    size_t size = ctx->max_message - (size_t)ctx->copied + ctx->copied_tables;
+    m->len = size < UINT32_MAX ? (uint32_t)size : UINT32_MAX;
+  }
+  return m;
+}
+
 /* Pushes the value that the message carries. With `take` its slot is given back and the message
  * left without a value; the caller frees the message either way. */
 int lph_msg_push(lph_ctx *ctx, lua_State *L, ph_msg *m, bool take) {
