@@ -16,8 +16,10 @@ void ph_hub_state_refused(const ph_proc *p, const ph_msg *alter);
 
 /* True if the process of this start is to take over a moved or saved state. */
 bool ph_hub_start_awaits_state(ph_hub *h, uint64_t token);
-/* Sets ph_entry.polls for the function of this start. */
-void ph_hub_start_has_polled(ph_hub *h, uint64_t token);
+/* True if later starts of the same child will be, as far as its spec and the strategy tell. */
+bool ph_hub_start_will_await_state(ph_hub *h, uint64_t token);
+/* Sets ph_entry.needs_timers for the function of this start. */
+void ph_hub_start_needs_timers(ph_hub *h, uint64_t token);
 
 /* As ph_hub_record, for the next ph_child_save. After PH_ENOMEM, no record is pending. */
 int ph_child_put_record(ph_child *c, ph_key key, ph_key value) PH_MUST_CHECK;

@@ -103,28 +103,12 @@ for _, kind in ipairs { "hot_swap", "cold_swap", "durable" } do
       end)
       assert.same({ "init", "start", "init, later", "call", "helper of a helper" }, early)
       assert.same({ "timer" }, later)
-      assert.not_matches("before it has the child's state", log)
+      assert.not_matches("a start function", log)
     end)
   end)
 end
 
 describe("a start function that waits for the reply of a new instance", function()
-  it("gets it also if that takes an outside message, and the timers still wait", function()
-    local early, later, log = move("hot_swap", function()
-      local server, process = package.loaded.server, phub.process
-      local service = process.spawn(function() process.send(process.receive(), "settings") end)
-      server.ready_after = "settings"
-      function server.in_init()
-        phub.gen_server.timer("first", 0)
-        process.send(service, process.self())
-      end
-      function server.after_start(pid) assert(phub.gen_server.call(pid, "await")) end
-    end)
-    assert.same({ "settings" }, early)
-    assert.same({ "timer" }, later)
-    assert.matches("before it has the child's state", log)
-  end)
-
   it("gets it within a short timeout if that takes a timer", function()
     local early = move("durable", function()
       local server = package.loaded.server
@@ -157,9 +141,7 @@ describe("a start function that polls its new instance", function()
   for _, kind in ipairs { "hot_swap", "cold_swap", "durable" } do
     for _, how in ipairs { "by calls", "in memory", "slowly", "in a helper" } do
       it(("sees the effect of a timer: %s, %s"):format(how, kind), function()
-        local early, _, log = poll(kind, how)
-        assert.same({ "timer" }, early)
-        assert.matches("before it has the child's state", log)
+        assert.same({ "timer" }, (poll(kind, how)))
       end)
     end
   end
@@ -225,7 +207,7 @@ describe("the init of a second server of the start function", function()
       local client = {}
       function client.init(pid)
         gen_server.call(pid, "list")
-        for _ = 1, 200 do
+        for _ = 1, polls and 600 or 200 do
           phub.process.sleep(10)
           if polls and gen_server.call(pid, "list") and server.seen[1] then return {} end
         end
@@ -241,17 +223,87 @@ describe("the init of a second server of the start function", function()
   it("changes nothing if it retries something else", function() assert.same({}, (with_init(false))) end)
 end)
 
-it("a new instance answers a process that its start function calls, and its timers still wait", function()
-  local early, later = move("hot_swap", function()
-    local server, gen_server = package.loaded.server, phub.gen_server
-    local manager = { init = function() return {} end }
-    function manager.handle_call(_, pid) return assert(gen_server.call(pid, "call")) end
-    local pid = assert(gen_server.start(manager))
-    function server.in_init() gen_server.timer("first", 0) end
-    function server.after_start(own) assert(gen_server.call(pid, own)) end
+for _, kind in ipairs { "hot_swap", "cold_swap", "durable" } do
+  it("a start function that retries a connection lets nothing from outside pass: " .. kind, function()
+    local early, later = move(kind, function()
+      local server, process = package.loaded.server, phub.process
+      local outsider = process.spawn(function()
+        process.receive()
+        process.sleep(10)
+        phub.topic.publish("news", 1)
+        process.send("server", "send")
+        phub.gen_server.cast("server", "cast")
+        phub.gen_server.call("server", "call", 20000)
+      end)
+      function server.in_init()
+        phub.topic.subscribe "news"
+        process.send(outsider, "go")
+      end
+      function server.after_start()
+        for _ = 1, 80 do process.sleep(100) end
+      end
+    end)
+    assert.same({}, early)
+    assert.same({ "topic", "send", "cast", "call" }, later)
   end)
-  assert.same({ "call" }, early)
-  assert.same({ "timer" }, later)
+end
+
+it("a start function that retries a connection for a short time lets no timer pass", function()
+  local early = move("durable", function()
+    local server = package.loaded.server
+    function server.in_init() phub.gen_server.timer("first", 0) end
+    function server.after_start()
+      for _ = 1, 40 do phub.process.sleep(100) end
+    end
+  end)
+  assert.same({}, early)
+end)
+
+describe("a start function that waits for an outside message", function()
+  local function start_first(kind, prepare)
+    local cluster <close> = testing.cluster { nodes = 1, setup = function() setup(kind) end }
+    cluster[1]:run(prepare)
+    local status, seen = cluster[1]:run(function()
+      local spec = { id = "c", start = { "server", "start" }, durable = kind == "durable" }
+      return phub.start_child("h", spec, { awaitable = true, timeout = 8000 }):await().status, package.loaded.server.seen
+    end)
+    assert.equal("error", status)
+    assert.same({}, seen)
+    return cluster:log()
+  end
+
+  local function ask_service()
+    local server, process = package.loaded.server, phub.process
+    local service = process.spawn(function() process.send(process.receive(), "settings") end)
+    server.ready_after = "settings"
+    function server.in_init() process.send(service, process.self()) end
+    function server.after_start(pid) assert(phub.gen_server.call(pid, "await", 1000)) end
+  end
+
+  for _, kind in ipairs { "hot_swap", "durable" } do
+    it("fails at the first start already, and names the message: " .. kind, function()
+      assert.matches("a start function has failed while its server .* holds a message from ", start_first(kind, ask_service))
+    end)
+  end
+
+  it("fails if the process that it calls has to call the server", function()
+    assert.matches("has failed while its server .* holds a call from ", start_first("durable", function()
+      local server, gen_server = package.loaded.server, phub.gen_server
+      local manager = { init = function() return {} end }
+      function manager.handle_call(_, pid) return gen_server.call(pid, "call") end
+      local pid = assert(gen_server.start(manager))
+      function server.after_start(own) assert(gen_server.call(pid, own, 1000)) end
+    end))
+  end)
+
+  it("names the message while it hangs", function()
+    assert.matches("keeps waiting while its server .* holds a cast from ", start_first("durable", function()
+      local server, process = package.loaded.server, phub.process
+      local service = process.spawn(function() phub.gen_server.cast(process.receive(), "settings") end)
+      function server.in_init() process.send(service, process.self()) end
+      function server.after_start() phub.future.new():await() end
+    end))
+  end)
 end)
 
 it("a slow start function does not count as polling, whatever the server's helpers do", function()

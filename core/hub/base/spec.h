@@ -17,8 +17,8 @@ typedef struct ph_entry {
   uint32_t specs;   /* how many name it */
   uint32_t lacking; /* how many members of the hub do not have it (able.c) */
   uint16_t module_len, function_len;
-  bool polls; /* the host's own: the function has given up polling a server without its state */
   bool implies_handover; /* for a child that it has started: see ph_hub_start_implies_handover */
+  bool needs_timers;     /* the host's own: the function has failed while a server's timer waited */
   const char *function;
   char module[]; /* and a NUL, the function's name, and a NUL */
 } ph_entry;

@@ -57,7 +57,7 @@ uint64_t ph__failures_next_delay(ph_child *c) {
   return delay;
 }
 
-void ph_hub_start_has_polled(ph_hub *h, uint64_t token) {
+void ph_hub_start_needs_timers(ph_hub *h, uint64_t token) {
   const ph_child *c = ph_child_starting(h, token);
-  if (c) c->spec->entry->polls = true;
+  if (c) c->spec->entry->needs_timers = true;
 }

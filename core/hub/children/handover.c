@@ -214,6 +214,11 @@ bool ph_hub_start_awaits_state(ph_hub *h, uint64_t token) {
   return c && c->blank;
 }
 
+bool ph_hub_start_will_await_state(ph_hub *h, uint64_t token) {
+  const ph_child *c = ph_child_starting(h, token);
+  return c && (c->spec->durable || ph__keeps_state(h));
+}
+
 static void say(ph_hub *h, ph_member *to, const ph_moving *x) {
   ph_batch *b = ph__out(h, to, PH_OUT_MOVE);
   if (b) ph__w_moving(b, x);

@@ -1,31 +1,29 @@
 #include "process/gate.h"
 
+#include <stdio.h>
+
 enum {
-  MAX_DELAY_MS = 5000, /* of a reply: half of the time that hot_swap allows for a start */
-  PATIENCE_MS = 1000,  /* for polling */
-  SLEEP_ROUND_MS = PATIENCE_MS / 4, /* the most that a round with a timeout counts */
-  CALL_ROUND_MS = 1,                /* ... and a call, so that only a busy loop of calls adds up */
-  MAX_SEARCHED = 1000               /* held messages, for the call of the start function's callee */
+  MAX_DELAY_MS = 5000, /* of a timer: half of the time that hot_swap allows for a start */
+  MOST_SLEEPS = 3,     /* a start function with more of them is taken to be in a loop, */
+  MOST_WAITS = 1000    /* and so is one with more waits of any kind */
 };
 
 /* How far the mailbox of a gated server holds only messages that must wait. */
 typedef struct cursor {
   ph_msg *last;     /* NULL: nothing has been looked at */
   uint64_t removed; /* `last` is valid until another message has left the mailbox */
+  bool timers;      /* ... and while timers pass, or wait, as they did then */
 } cursor;
 
 typedef struct lph_insider {
   struct lph_insider *next;
   lph_gate *gate;
   ph_pid pid;
-  bool works_for_server; /* it is a gated server, or descends from one */
-  bool has_called;       /* a gated server, since its own last timeout */
   /* Of a gated server */
   cursor scanned;
   ph_ref call;     /* an insider's call that it has read */
   ph_timer delay;  /* for the reply to that call */
   bool is_overdue; /* that time has passed */
-  bool has_warned;
 } insider;
 
 static bool has_pid(const void *item, const void *key) {
@@ -38,11 +36,12 @@ static insider *find_insider(const lph_ctx *ctx, ph_pid pid) {
 
 /* ---- Insiders */
 
-void lph_gate_begin(lph_gate *gate, lph_ctx *ctx, bool is_known_to_poll) {
+static void on_patience(ph_timer *t);
+
+void lph_gate_begin(lph_gate *gate, lph_ctx *ctx, lph_gate_timers timers) {
   PH_ASSERT(ctx->cur->kind == LPH_T_START && !gate->start);
-  *gate = (lph_gate){.start = ctx->cur, .sender = ph_ref_new(ctx->sys)};
-  gate->patience = PH_MS(PATIENCE_MS);
-  gate->is_known_to_poll = is_known_to_poll;
+  *gate = (lph_gate){.start = ctx->cur, .sender = ph_ref_new(ctx->sys), .timers = timers};
+  ph_timer_init(&gate->patience, on_patience);
   gate->start->gate = gate;
 }
 
@@ -62,6 +61,7 @@ void lph_gate_end(lph_gate *gate) {
     ph_index_remove(&ctx->insiders, ph_hash64(x->pid), x);
     release_server(ctx->sys, x->pid);
   }
+  ph_timer_stop(&ctx->sys->timers, &gate->patience);
   gate->start->gate = NULL;
   gate->start = NULL;
 }
@@ -83,11 +83,8 @@ int lph_gate_add(lph_ctx *ctx, ph_proc *p) {
   *x = (insider){.next = gate->insiders, .gate = gate, .pid = p->pid};
   ph_timer_init(&x->delay, on_delay);
   gate->insiders = x;
-  bool is_gated = maker->gate && p->bh == &lph_server_bh;
-  x->works_for_server = is_gated || (helper && helper->works_for_server);
-  if (!is_gated) return 0;
+  if (!maker->gate || p->bh != &lph_server_bh) return 0;
   ((lph_proc *)p->data)->is_gated = true;
-  gate->round_at = ph_now(ctx->env);
   gate->has_server = true;
   return 0;
 }
@@ -99,52 +96,73 @@ static void wake_servers(const lph_gate *gate) {
   }
 }
 
-/* ---- Polling */
+/* ---- Starts that seem to wait for a held message */
 
-static void count_round(lph_gate *gate, uint64_t most) {
-  uint64_t now = ph_now(gate->start->ctx->env);
-  uint64_t counted = now - gate->round_at < most ? now - gate->round_at : most;
-  gate->round_at = now;
-  gate->patience -= counted < gate->patience ? counted : gate->patience;
+static const char *name_class(const ph_msg *m) {
+  if (m->form == PH_F_SHARED) return "a publication";
+  if (m->cls == PH_C_CALL) return "a call";
+  if (m->cls == PH_C_CAST) return "a cast";
+  return m->cls == PH_C_DOWN ? "a monitor's DOWN" : "a message";
 }
 
-/* A server's own helpers may run loops for ever, for which the start does not wait. It does wait
- * for an `init`, whose loop counts if it calls a gated server. */
-static bool is_polling(const insider *helper, const lph_task *t) {
-  if (!helper->works_for_server) return true;
-  bool is_in_init = t->proc && t->proc->module && t->proc->phase == LPH_G_INIT;
-  return is_in_init && helper->has_called;
+/* The servers may have ended by the time that the message is named. */
+static void note_held(lph_gate *gate, const ph_proc *p, const ph_msg *m) {
+  bool is_first = !gate->held && !gate->has_held_timer;
+  if (is_first)
+    (void)!ph_timer_start(&p->sys->timers, &gate->patience, ph_due(p->sys->env, MAX_DELAY_MS));
+  gate->has_held_timer |= m->cls == PH_C_TIMER;
+  if (gate->held || m->cls == PH_C_TIMER) return;
+  gate->held = name_class(m);
+  gate->held_from = ph_is_pid(m->from) && ph_id_serial(m->from) ? m->from : 0;
+  gate->held_by = p->pid;
 }
 
-void lph_gate_on_timeout(const lph_task *t) {
-  insider *helper = t->gate ? NULL : find_insider(t->ctx, t->self);
-  lph_gate *gate = helper ? helper->gate : t->gate;
-  if (!gate || !gate->has_server) return;
-  if (helper && !is_polling(helper, t)) return;
-  if (helper) helper->has_called = false;
-  gate->has_timed_out = true;
-  count_round(gate, PH_MS(SLEEP_ROUND_MS));
-  if (gate->is_known_to_poll) gate->patience = 0;
-  if (!gate->patience) wake_servers(gate);
+void lph_gate_explain(lph_gate *gate, const char *outcome) {
+  char server[PH_PROC_TEXT], sender[PH_PROC_TEXT];
+  if (!gate->held || gate->has_explained) return;
+  ph_sys *sys = gate->start->ctx->sys;
+  gate->has_explained = true;
+  ph_logf(sys->env, PH_LOG_WARN,
+          "a start function %s while its server %s holds %s from %s; a server handles nothing "
+          "from outside until the function has returned, so wait for that in init or in a process "
+          "of its own",
+          outcome, ph_proc_show(sys, gate->held_by, server), gate->held,
+          gate->held_from ? ph_proc_show(sys, gate->held_from, sender) : "outside");
 }
 
-static void count_call(lph_gate *gate, ph_pid from) {
-  insider *caller = find_insider(gate->start->ctx, from);
-  if (caller) caller->has_called = true;
-  if (!caller || !caller->works_for_server) count_round(gate, PH_MS(CALL_ROUND_MS));
+static void pass_timers(lph_gate *gate) {
+  gate->timers = LPH_TIMERS_PASS;
+  wake_servers(gate);
 }
 
-/* A function that is known to poll may have only one round, so the gate opens as that begins. */
+/* A few slow steps end by themselves. A loop, or a wait without a timeout, may never end. */
+static void check_progress(lph_gate *gate) {
+  const ph_waiter *wait = &gate->start->w;
+  bool is_endless = wait->state == PH_W_WAITING && !ph_timer_armed(&wait->timer);
+  bool is_loop = gate->sleeps > MOST_SLEEPS || gate->waits > MOST_WAITS;
+  if (!is_endless && !is_loop) return;
+  if (gate->timers != LPH_TIMERS_PASS) pass_timers(gate);
+  lph_gate_explain(gate, "keeps waiting");
+}
+
+static void on_patience(ph_timer *t) {
+  lph_gate *gate = PH_CONTAINER(t, lph_gate, patience);
+  gate->is_late = true;
+  check_progress(gate);
+}
+
 void lph_gate_on_wait(lph_gate *gate) {
   const ph_waiter *wait = &gate->start->w;
-  bool is_call = wait->obj.target_pid != 0;
-  bool begins_round = gate->has_server && !is_call && ph_timer_armed(&wait->timer);
-  if (begins_round && gate->is_known_to_poll) gate->patience = 0;
-  if (is_call || !gate->patience) wake_servers(gate);
+  if (!gate->has_server) return;
+  bool is_sleep = !wait->obj.target_pid && ph_timer_armed(&wait->timer);
+  gate->waits++;
+  gate->sleeps += is_sleep;
+  if (is_sleep && gate->timers == LPH_TIMERS_NEEDED) pass_timers(gate);
+  if (gate->is_late) check_progress(gate);
 }
 
-bool lph_gate_has_starved_poll(const lph_gate *gate) {
-  return gate->has_held_mail && gate->has_timed_out && gate->patience > 0;
+bool lph_gate_may_have_lacked_timer(const lph_gate *gate) {
+  return gate->has_held_timer && gate->sleeps > 0 && gate->timers == LPH_TIMERS_WAIT;
 }
 
 /* ---- Messages */
@@ -171,7 +189,7 @@ static void move_to_front(ph_proc *p, ph_msg *previous) {
   ph_unrecv(p, ph_recv_at(p, previous));
 }
 
-/* Half of the caller's timeout may pass before the server reads other messages to answer it. */
+/* Half of the caller's timeout may pass before the server handles timers to answer it. */
 static void watch_call(ph_sys *sys, insider *server, ph_ref call) {
   const ph_waiter *caller = ph_waiter_find(sys, call);
   if (!caller || ph_waiter_find(sys, server->call)) return; /* an earlier one is unanswered */
@@ -186,68 +204,30 @@ static void watch_call(ph_sys *sys, insider *server, ph_ref call) {
   server->is_overdue = ph_timer_start(&sys->timers, &server->delay, now + delay) != 0;
 }
 
-static bool admit_from_insider(insider *server, ph_proc *p) {
-  cursor *at = &server->scanned;
-  uint64_t removed = p->received - p->mailbox.count;
-  if (at->removed != removed) *at = (cursor){.removed = removed};
-  for (ph_msg *m; (m = ph_unread(p, at->last)); at->last = m) {
-    if (!is_from_insider(server->gate, m)) continue;
-    if (m->cls == PH_C_CALL) {
-      watch_call(p->sys, server, m->ref);
-      count_call(server->gate, m->from);
-    }
-    move_to_front(p, at->last);
-    at->last = NULL;
-    return true;
-  }
-  return false;
-}
-
-/* Admits the message that follows `previous`, or the first one. */
-static void admit_from_outside(insider *server, ph_proc *p, ph_msg *previous) {
-  char who[PH_PROC_TEXT];
-  move_to_front(p, previous);
-  server->scanned.last = NULL;
-  if (server->has_warned) return;
-  server->has_warned = true;
-  ph_logf(p->sys->env, PH_LOG_WARN,
-          "%s handles a timer or an outside message before it has the child's state, because a "
-          "start function waits for it; do that work in init or in a process of its own",
-          ph_proc_show(p->sys, p->pid, who));
-}
-
-/* Timers and publications come last, because the state may bring them a second time. */
-static void admit_any(insider *server, ph_proc *p) {
-  ph_msg *previous = NULL;
-  ph_msg *m = p->mailbox.head;
-  for (; m && (m->cls == PH_C_TIMER || m->form == PH_F_SHARED); m = m->next) previous = m;
-  admit_from_outside(server, p, m ? previous : NULL);
-}
-
-/* The process that the start function calls cannot reply while its own call waits here. */
-static bool admit_from_callee(insider *server, ph_proc *p) {
-  const ph_waiter *start = &server->gate->start->w;
-  if (start->state != PH_W_WAITING || !start->obj.target_pid) return false;
-  ph_msg *previous = NULL;
-  ph_msg *m = p->mailbox.head;
-  for (int n = 0; m && n < MAX_SEARCHED; n++, previous = m, m = m->next) {
-    if (m->cls != PH_C_CALL || m->from != start->obj.target_pid) continue;
-    admit_from_outside(server, p, previous);
-    return true;
-  }
-  return false;
+static bool passes_timers(const insider *server, ph_sys *sys) {
+  bool owes_reply = server->is_overdue && ph_waiter_find(sys, server->call);
+  return owes_reply || server->gate->timers == LPH_TIMERS_PASS;
 }
 
 bool lph_gate_admit(lph_proc *lp) {
   ph_proc *p = lp->p;
   insider *server = find_insider(lph_proc_ctx(lp), p->pid);
   PH_ASSERT(server && p->mailbox.head);
-  if (admit_from_insider(server, p) || admit_from_callee(server, p)) return true;
-  bool owes_reply = server->is_overdue && ph_waiter_find(p->sys, server->call);
-  bool is_awaited = owes_reply || !server->gate->patience;
-  if (is_awaited)
-    admit_any(server, p);
-  else
-    server->gate->has_held_mail = true;
-  return is_awaited;
+  cursor *at = &server->scanned;
+  uint64_t removed = p->received - p->mailbox.count;
+  bool timers = passes_timers(server, p->sys);
+  if (at->removed != removed || at->timers != timers)
+    *at = (cursor){.removed = removed, .timers = timers};
+  for (ph_msg *m; (m = ph_unread(p, at->last)); at->last = m) {
+    bool passes = m->cls == PH_C_TIMER ? timers : is_from_insider(server->gate, m);
+    if (!passes) {
+      note_held(server->gate, p, m);
+      continue;
+    }
+    if (m->cls == PH_C_CALL) watch_call(p->sys, server, m->ref);
+    move_to_front(p, at->last);
+    at->last = NULL;
+    return true;
+  }
+  return false;
 }
