@@ -37,7 +37,7 @@ ph_proc *ph_spawn_with(ph_sys *s, const ph_behaviour *bh, size_t size) {
   p->data = p + 1;
   p->pid = ph_pid_make(PH_SELF, serial);
   p->mailbox.tail = &p->mailbox.head;
-  p->born = (uint32_t)(ph_now(s->env) / PH_MS(1000));
+  p->born = ph_now(s->env) / PH_MS(1000) & INT32_MAX;
   ph_list_init(&p->watched);
   return p;
 }

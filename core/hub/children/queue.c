@@ -11,6 +11,7 @@ static int begin(ph_hub *h, ph_child *c) {
   h->children.next_token++;
   ph__child_becomes(c, PH_CH_STARTING);
   h->children.starting++;
+  if (!c->is_first && !c->ran) ph__slow_starts_watch(h);
   ph_node_rests(h->node);
   h->node->hub_host.start(h->node->hub_host.ctx, h, c->row->id, c->row->id_len, c->spec, c->token);
   ph_node_acts(h->node);

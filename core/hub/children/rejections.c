@@ -17,6 +17,7 @@ typedef struct record {
   uint64_t ran_at;    /* when the next instance began to run here, ns; 0: none has */
   ph_fault fault;
   uint32_t count;       /* of failures in a row */
+  uint8_t hangs;        /* starts that were abandoned as too slow, since the child last ran here */
   bool fails_elsewhere; /* by the last news of other nodes */
   bool has_worked_here; /* see ph_testimony */
   bool is_testified;    /* a holder has said that the child fails there too */
@@ -65,7 +66,7 @@ static bool is_of_state(ph_fault fault) {
 
 /* ---- What other nodes show */
 
-static bool may_run_elsewhere(ph_hub *h, const ph_row *r) {
+bool ph__may_run_elsewhere(ph_hub *h, const ph_row *r) {
   if (r->live->spec->nodes && ph_hub_is_guided(h)) {
     ph_member *homes[2];
     size_t n = ph__homes_of(h, r, 2, homes);
@@ -120,6 +121,17 @@ void ph__record_fault(const ph_child *c, ph_fault fault, ph_bytes *reason) {
   x->reason = ph_bytes_ref(reason);
   update(h, x, c->row);
   if (x->count <= CRASHES) h->children.rejections.active_at = x->failed_at;
+}
+
+void ph__record_hang(const ph_child *c, ph_bytes *reason) {
+  ph__record_fault(c, PH_FAULT_START, reason);
+  record *x = find(c->hub, c->row);
+  if (x && x->hangs < UINT8_MAX) x->hangs++;
+}
+
+unsigned ph__count_hangs(const ph_hub *h, const ph_row *r) {
+  const record *x = find(h, r);
+  return x && x->fault == PH_FAULT_START ? x->hangs : 0;
 }
 
 static bool has_outlived_crashes(const ph_hub *h, const record *x) {
@@ -239,7 +251,7 @@ static ph_blame warn_if_recent(const ph_hub *h, const record *x) {
 static ph_blame blame(ph_hub *h, const record *x) {
   const ph_row *r = ph_hub_find(h, x->id, x->len);
   if (is_over(h, x, r) || x->fails_elsewhere || x->is_testified) return PH_BLAME_NONE;
-  if (r && !may_run_elsewhere(h, r)) return PH_BLAME_NONE;
+  if (r && !ph__may_run_elsewhere(h, r)) return PH_BLAME_NONE;
   switch (x->fault) {
   case PH_FAULT_INSTALL:
   case PH_FAULT_MIGRATION:

@@ -33,6 +33,9 @@ void ph__rejections_end(ph_hub *h);
 void ph__rejections_tick(ph_hub *h);                 /* drops the records that are over */
 void ph__rejection_look(ph_hub *h, const ph_row *r); /* The row is dirty. */
 void ph__record_fault(const ph_child *c, ph_fault fault, ph_bytes *reason);
+void ph__record_hang(const ph_child *c, ph_bytes *reason); /* a fault of the start */
+unsigned ph__count_hangs(const ph_hub *h, const ph_row *r);
+bool ph__may_run_elsewhere(ph_hub *h, const ph_row *r); /* The row has a live start. */
 void ph__record_crash(ph_child *c, const ph_proc *p, ph_bytes *reason);
 void ph__rejection_runs(const ph_child *c);
 /* The child's process has answered the request of its move, or has failed to. */

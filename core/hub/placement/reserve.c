@@ -37,8 +37,10 @@ size_t ph__reserve_append(ph_hub *h, const ph_row *r, size_t n) {
 
 /* ---- Trying again */
 
-static bool keeps_child_on_drained_node(const ph_hub *h, const ph_fact *own_pass) {
+/* A child is down for as long as its start hangs, so the clock alone does not repeat that. */
+static bool is_retried(const ph_hub *h, const ph_fact *own_pass) {
   if (!own_pass->serial || h->placement.reserve.size == 0) return false;
+  if (ph__count_hangs(h, own_pass->row) > 0) return false;
   if (!ph__takes_children(h, &h->self)) return false;
   for (const ph_fact *f = own_pass->row->facts; f; f = f->next)
     if (ph__has_run(f) && ph__is_drained_by_user(f->owner)) return true;
@@ -61,7 +63,7 @@ void ph__reserve_drained(ph_hub *h, const ph_member *m) {
 
 void ph__reserve_look(ph_hub *h, const ph_fact *own_pass) {
   ph_reserve *reserve = &h->placement.reserve;
-  if (reserve->retry_at != PH_NEVER || !keeps_child_on_drained_node(h, own_pass)) return;
+  if (reserve->retry_at != PH_NEVER || !is_retried(h, own_pass)) return;
   uint64_t delay = ph_backoff(FIRST_RETRY_MS, reserve->retries, LONGEST_RETRY_MS);
   reserve->retry_at = ph_due(h->env, delay);
 }
@@ -78,6 +80,6 @@ uint64_t ph__reserve_run(ph_hub *h) {
   reserve->retry_at = PH_NEVER;
   if (reserve->retries < UINT8_MAX) reserve->retries++;
   PH_EACH_SAFE(ph_fact, f, &h->self.facts, in_owner)
-    if (f->state == PH_FACT_PASSED && keeps_child_on_drained_node(h, f)) withdraw(h, f);
+    if (f->state == PH_FACT_PASSED && is_retried(h, f)) withdraw(h, f);
   return PH_NEVER;
 }

@@ -4,7 +4,8 @@
  * strategy is asked a second time, so its restrictions hold there too.
  *
  * A node that an operator has drained may be about to be switched off. So the other members keep
- * withdrawing their passes of its children, which then try those members again. */
+ * withdrawing their passes of its children, which then try those members again. A try that
+ * would cost a state waits for a reason: see children/stay.c. */
 #ifndef PH_HUB_RESERVE_H
 #define PH_HUB_RESERVE_H
 

@@ -153,6 +153,7 @@ int ph__let_in(ph_hub *h, ph_member *m) {
   m->phase = PH_INCLUDED;
   ph__dropouts_met(h, m);
   ph__newcomers_met(h, m);
+  ph__children_retry_kept(h);
   ph__event_joined(h, m);
   return 0;
 }
@@ -265,13 +266,15 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
     ph__event_goes(h, m);
     ph__newcomers_cancel(h);
   }
-  bool was_drained = ph__is_drained_by_user(m);
+  bool was_drained = ph__drained(m);
+  bool has_new_drains = drains != m->drains;
   if ((leaving && !m->leaving) || drains != m->drains) ph__note_departure(h, m);
   if (leaving != m->leaving || drains != m->drains || partitions != m->partitions) {
     m->leaving = leaving;
     m->drains = drains;
     m->partitions = partitions;
-    if (ph__is_drained_by_user(m) && !was_drained) ph__reserve_drained(h, m);
+    if (ph__is_drained_by_user(m) && has_new_drains) ph__reserve_drained(h, m);
+    if (was_drained && !ph__drained(m)) ph__children_retry_kept(h);
     ph__acks_lost(h, m); /* another one's word is better */
     if (m->phase == PH_INCLUDED) ph__view_changed(h);
   }

@@ -75,6 +75,7 @@ typedef struct pairs_history {
   bool has_begun; /* the first move */
   ph_drain drains[PAIRS_MOST_EVENTS + 1];
   int drain_count;
+  ph_drain repeated_drains[PAIRS_NODES];
   hs_op stop;
   bool has_left[PAIRS_NODES]; /* or is leaving */
   struct {

@@ -258,7 +258,19 @@ static bool is_new_spec_undone(const pairs_history *y) {
   return false;
 }
 
+/* A plain child that a drain has kept leaves only when the operator repeats the drain. */
+static void repeat_drain(pairs_history *y, int node) {
+  const ph_child *c = y->has_left[node] ? NULL : pairs_child_on(y, node);
+  if (!c || !c->is_kept || c->state != PH_CH_RUNNING) return;
+  ph_hub *h = c->hub;
+  if (!h->life.is_drained || !ph_list_empty(&h->moves.drains)) return;
+  ph_drain *d = &y->repeated_drains[node];
+  d->done = ignore_drain;
+  (void)!ph_hub_drain(h, ph_due(h->env, DRAIN_MS), d); /* fails if all other nodes have left */
+}
+
 void pairs_poll_requests(pairs_history *y) {
+  for (int i = 0; i < PAIRS_NODES; i++) repeat_drain(y, i);
   if (is_new_spec_undone(y)) y->restart.is_pending = true;
   if (y->restart.is_pending) poll_restart(y);
   for (int i = 0; i < PAIRS_NODES; i++)

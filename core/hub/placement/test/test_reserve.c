@@ -12,6 +12,7 @@ typedef struct history {
   bool is_drained[NODES];
   ph_drain drain;
   bool has_drain_ended;
+  bool has_handover;
 } history;
 
 static uint32_t kind_of(int id) {
@@ -84,12 +85,25 @@ static void drain(history *w, int node) {
   assert_int_equal(w->drain.moved, had - to_keep);
 }
 
+/* Without handover, a kept child tries the repaired node only then. */
+static void repeat_drains(history *w) {
+  for (int node = 0; node < NODES; node++) {
+    const hs_node *n = &w->s->n[node];
+    if (!w->is_drained[node]) continue;
+    w->drain = (ph_drain){.done = on_drained};
+    w->has_drain_ended = false;
+    if (ph_hub_drain(n->hub, ph_due(&n->env, DRAIN_MS), &w->drain) == 0)
+      assert_true(hs_until(w->s, has_drain_ended, w, 3 * DRAIN_MS));
+  }
+}
+
 static void step(history *w) {
   int node = (int)te_below(&w->s->te, NODES);
   hs_node *n = &w->s->n[node];
   if (te_below(&w->s->te, 6) == 0) {
     n->lacks = n->refuses = 0;
     hs_ms(w->s, 31000); /* until it has looked for its modules again */
+    if (!w->has_handover) repeat_drains(w);
   } else if (w->is_drained[node]) {
     w->is_drained[node] = false;
     ph_hub_undrain(n->hub);
@@ -111,7 +125,7 @@ static void break_nodes(hs *s) {
 }
 
 static void play(uint64_t seed, const char *migration, const char *distribution) {
-  history w = {.s = hs_new(seed)};
+  history w = {.s = hs_new(seed), .has_handover = strstr(migration, "handover") != NULL};
   hs_strategy(w.s, PH_MIGRATION, migration);
   hs_strategy(w.s, PH_DISTRIBUTION, distribution);
   for (int node = 0; node < NODES; node++) hs_add_bare(w.s);

@@ -1,0 +1,114 @@
+-- A start that hangs after a move returns the child, and a start that is only slow succeeds in the end.
+local phub = require "phub"
+local testing = require "phub.testing"
+
+-- `server.delay` is the time of a start on this node, and `server.place` says where that time passes.
+local function setup(options)
+  local server = { starts = 0, place = "before" }
+  local function linger(place)
+    if server.delay and place == server.place then phub.process.sleep(server.delay) end
+  end
+  function server.start()
+    server.starts = server.starts + 1
+    linger "before"
+    local pid = phub.gen_server.start_link(server)
+    linger "after"
+    return pid
+  end
+  function server.init()
+    linger "init"
+    return { n = 0 }
+  end
+  function server.handle_call(state, by)
+    state.n = state.n + by
+    return state.n
+  end
+  package.loaded.server = server
+  assert(phub.start_link { hub_id = "h", max_concurrent_starts = options.max_concurrent_starts })
+end
+
+--- All children begin on the first node.
+local function new_cluster(options)
+  local cluster = testing.cluster { nodes = options.nodes or 2, timeout = 3000000, setup = function() setup(options) end }
+  cluster[1]:run(function()
+    for i = 1, options.children or 1 do
+      assert(phub.call("h", { id = "c" .. i, start = { "server", "start" }, durable = options.durable }, 5))
+      assert(phub.migrate_child("h", "c" .. i, phub.node.self()))
+    end
+    package.loaded.server.starts = 0
+  end)
+  return cluster
+end
+
+local function delay_starts(ms, place)
+  package.loaded.server.delay = ms
+  package.loaded.server.place = place or "before"
+  package.loaded.server.starts = 0
+end
+
+local function starts() return package.loaded.server.starts end
+local function place_of_child() return (phub.get_pid("h", "c1") or {}).node end
+local function drain(ms) return assert(phub.drain("h", { timeout = ms })) end
+
+describe("a start that hangs on the new node", function()
+  for _, place in ipairs { "before", "init", "after" } do
+    for _, durable in ipairs { false, true } do
+      it(("returns the child for good: %s, durable = %s"):format(place, durable), function()
+        local cluster <close> = new_cluster { durable = durable }
+        cluster[2]:run(delay_starts, math.huge, place)
+        cluster[1]:run(drain, 1000)
+        cluster:sleep(65000)
+        assert.equal(durable and 6 or 1, cluster[1]:run(function() return phub.call("h", "c1", 1) end))
+        assert.matches("child c1 could not be started, it is tried again: the start function has not returned",
+          cluster:log())
+        cluster:sleep(200000)
+        assert.equal(cluster[1].name, cluster[1]:run(place_of_child))
+        assert.equal(1, cluster[2]:run(starts))
+      end)
+    end
+  end
+
+  it("is tried again by the next drain", function()
+    local cluster <close> = new_cluster { durable = true }
+    cluster[2]:run(delay_starts, math.huge)
+    assert.equal(1, cluster[1]:run(drain, 70000).kept)
+    cluster[2]:run(delay_starts)
+    assert.equal(1, cluster[1]:run(drain, 5000).moved)
+  end)
+
+  it("also returns the children that are queued behind it", function()
+    local cluster <close> = new_cluster { children = 8, max_concurrent_starts = 2 }
+    cluster[2]:run(delay_starts, math.huge)
+    cluster[1]:run(drain, 1000)
+    cluster:sleep(65000)
+    assert.equal(8, cluster[1]:run(starts))
+  end)
+
+  it("lets a third node try after the loss of the first", function()
+    for hanging = 2, 3 do
+      local cluster <close> = new_cluster { nodes = 3, durable = true }
+      cluster[hanging]:run(delay_starts, math.huge)
+      cluster[1]:kill()
+      cluster:sleep(1000)
+      assert.equal(5, cluster[2]:run(function() return phub.call("h", "c1", 0, 90000) end))
+    end
+  end)
+end)
+
+describe("a start that takes minutes", function()
+  it("succeeds although it does so on all nodes", function()
+    local cluster <close> = new_cluster { nodes = 3, durable = true }
+    for i = 2, 3 do cluster[i]:run(delay_starts, 200000) end
+    cluster[1]:stop()
+    assert.equal(5, cluster[2]:run(function() return phub.call("h", "c1", 0, 700000) end))
+  end)
+
+  it("has no limit where no other node can run the child", function()
+    local cluster <close> = new_cluster {}
+    cluster[2]:run(delay_starts, 200000)
+    cluster[1]:stop()
+    cluster:sleep(201000)
+    assert.equal(cluster[2].name, cluster[2]:run(place_of_child))
+    assert.equal(1, cluster[2]:run(starts))
+  end)
+end)
