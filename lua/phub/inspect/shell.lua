@@ -14,6 +14,7 @@ local shell = {}
 
 local CHECK_MS = 100 -- whether the command is still connected
 local READ_MS = 2000 -- for which a read waits for events
+local FIND_MS = 5000
 local MAX_UNREAD = 32 * 1024 -- bytes of output, beyond which the input waits
 local MAX_KEPT = 1024 * 1024 -- beyond which the output of other processes is dropped
 local PIECE_BYTES, EVENT_BYTES = 8 * 1024, 32
@@ -116,7 +117,8 @@ end
 local function to_pid(text)
   local node = type(text) == "string" and targets.parse_pid(text)
   if not node then error('to_pid: a text such as "<one@127.0.0.1.42>" expected', 2) end
-  local found, err = require "phub.node".async(node, "phub.inspect.processes.targets", "find", text):await()
+  local answers, failed = ask.some({ node }, { "shell", "find", text }, FIND_MS)
+  local found, err = answers[node], failed[node]
   if not (found and found[1]) then error(("to_pid: %s: %s"):format(text, err or "there is no such process"), 2) end
   return found[1].pid
 end
@@ -284,11 +286,12 @@ end
 
 --- Answers { "shell", name, the command's node, arguments... }.
 ---@param say phub.peer.say
----@param name "open"|"run"|"interrupt"|"read"
----@param reader string
+---@param name "open"|"run"|"interrupt"|"read"|"find"
+---@param reader string  for "find", which any node answers: the text of a pid
 ---@return any
 ---@return phub.error?
 function shell.answer(say, name, reader, ...)
+  if name == "find" then return targets.find(reader) end
   if not node_options.in_force.shell then
     core.log("warn", "a shell is refused, because this node was started without the option `shell`")
     return nil, core.error("forbidden", core.node_self() ..
