@@ -31,7 +31,20 @@ static void add(level *in, uint64_t x) {
   in->left--;
 }
 
+/* A map with the widest header may begin with pairs whose values are nil. They stand for the null
+ * members of a JSON object, which earlier releases have dropped. Returns the number of the others.
+ */
+static uint32_t skip_nulls(ph_reader *r, uint32_t pairs) {
+  for (ph_reader next = *r; pairs > 0; pairs--, *r = next) {
+    ph_token key, value;
+    if (ph_r_next(&next, &key) || key.type != PH_T_STR) break;
+    if (ph_r_next(&next, &value) || value.type != PH_T_NIL) break;
+  }
+  return pairs;
+}
+
 uint64_t ph_value_hash(const void *p, size_t n) {
+  enum { MAP32 = 0xdf };
   ph_reader r;
   ph_token t;
   level in[PH_MAX_DEPTH + 1] = {{.left = 1}};
@@ -43,12 +56,14 @@ uint64_t ph_value_hash(const void *p, size_t n) {
       uint64_t x = ph_hash64(in[at].sum + in[at].map);
       add(&in[--at], x);
     }
+    const uint8_t *tag = r.p;
     if (ph_r_next(&r, &t)) return 0;
     if (t.type != PH_T_ARRAY && t.type != PH_T_MAP) {
       add(&in[at], scalar(&t));
       continue;
     }
     if (at == PH_MAX_DEPTH) return 0;
+    if (*tag == MAP32) t.len = skip_nulls(&r, t.len);
     in[++at] = (level){.sum = t.len, .left = t.len, .map = t.type == PH_T_MAP};
     if (in[at].map) in[at].left *= 2;
   }

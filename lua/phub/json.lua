@@ -32,7 +32,7 @@ local Object, Decoded = core.json_object, core.json_decoded
 ---@return phub.error? err  `not_serialisable`, `too_large`
 function json.encode(value) return core.json_encode(value) end
 
---- Reads one value. A null in an object leaves the name out, and any other is `json.null`.
+--- Reads one value. A null member of an object reads as nil, and `encode` writes it again. Any other is `json.null`.
 ---@param text string
 ---@param options? phub.json.options
 ---@return any value

@@ -89,7 +89,7 @@ describe("phub.json", function()
       value.a[1] = 5
       assert.same({ '{"a":[5]}', '{"a":[5]}' }, { json.encode(value), json.encode(stored(value)) })
     end
-    assert.equal("{}", json.encode(json.object(json.decode '{"a": null}')))
+    assert.equal('{"a":null}', json.encode(json.object(json.decode '{"a": null}')))
     assert.is_true(json.is_object(json.object(json.decode '{"a": 1}')))
     assert.is_nil(select(2, core.once_check_spec(json.decode '{"id": "a", "start": ["m", "f", [{"x": 1}]]}')))
     assert.matches('"state":{"a":{"b":1}}',
@@ -126,9 +126,9 @@ describe("phub.json", function()
 
   it("keeps an empty object an object, also in a copy and in a packed value", function()
     local value = json.decode '[{}, [], {"a": null}, null]'
-    assert.equal("[{},[],{},null]", json.encode(value))
-    assert.equal("[{},[],{},null]", json.encode(core.copy(value)))
-    assert.equal("[{},[],{},null]", json.encode(core.state_unpack(core.state_pack(value)).state))
+    assert.equal('[{},[],{"a":null},null]', json.encode(value))
+    assert.equal('[{},[],{"a":null},null]', json.encode(core.copy(value)))
+    assert.equal('[{},[],{"a":null},null]', json.encode(core.state_unpack(core.state_pack(value)).state))
     assert.is_true(json.is_object(json.object()))
     assert.error_matches(function() json.object(setmetatable({}, {})) end, "without a metatable")
   end)

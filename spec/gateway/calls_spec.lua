@@ -98,7 +98,7 @@ describe("a gateway with a secret", function()
     node.process:expect_error "a confidential error"
     is_error(504, "exit", node:post "/probe/failing/suspend")
     is_result({ n = 1 }, node:get "/probe/failing")
-    is_error(500, "not_serialisable", node:post "/probe/a/binary")
+    is_result("\u{FFFD}", node:post "/probe/a/binary")
     node:post("/probe/negative/set", { to = -1 })
     is_error(500, "view_failed", node:get "/probe/negative")
   end)

@@ -39,10 +39,20 @@ test("passes names, keys, results and refusals", async () => {
   for (const wrong of [undefined, "", "..", 1.5]) assert.throws(() => client.wallet(wrong), TypeError);
 });
 
+test("refuses numbers and dates that JSON would write as null", async () => {
+  const client = connect(url, { token });
+  for (const value of [NaN, Infinity, -Infinity, new Date(NaN), { inner: [NaN] }]) {
+    await assert.rejects(client.probe(7).peek({ value }), TypeError);
+    await assert.rejects(client.probe(7).peek({ value }, { read: true }), TypeError);
+    assert.throws(() => client.probe(7).peek.live({ value }), TypeError);
+  }
+  await assert.rejects(client.list("probe", "all", { below: NaN }), TypeError);
+});
+
 test("gives a reader the same arguments with and without `read`", async () => {
   const probe = connect(url, { token }).probe(7);
   const strings = ["123", " true", "null", '"x"', "[draft]", "-", "a b+&", "", "x".repeat(20_000), "é".repeat(4000)];
-  for (const value of [...strings, new Date(0), NaN, 2n ** 62n, 2 ** 60, false, { a: null }]) {
+  for (const value of [...strings, new Date(0), 2n ** 62n, 2 ** 60, false, { a: null }]) {
     assert.deepEqual(await probe.peek({ value }, { read: true }), await probe.peek({ value }));
   }
   for (const value of [2n ** 64n, [null], "\ud800"]) await assert.rejects(probe.peek({ value }, { read: true }), { status: 400 });

@@ -22,7 +22,7 @@ local APP = [[
 
 local STATUSES = {
   list = 200, text = 200, empty_object = 200, labelled = 200, error = 200, large = 200, deep = 200, self = 200,
-  too_deep = 500, object = 500, pid = 500, not_utf8 = 500,
+  too_deep = 500, object = 500, pid = 500, not_utf8 = 200, not_finite = 500,
 }
 
 local function serve_results()
@@ -42,6 +42,7 @@ local function serve_results()
     object = { setmetatable({ secret = 1 }, { __index = {} }) },
     pid = { phub.process.self() },
     not_utf8 = { "\255" },
+    not_finite = { math.huge },
   }
   local Shelf = phub.actor("shelf", {
     state = { n = 1 }, reads = { "reader" }, public = { reader = "kind: string", method = "kind: string" },

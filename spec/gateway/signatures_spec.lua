@@ -163,7 +163,7 @@ describe("a typed application in a test", function()
   it("fails for a wrong result or view, but only with rehearse", function()
     for problem, case in pairs {
       ["result.ids[1]: integer expected"] = { "give", { ids = { 1, "2" } } },
-      ["result.names: object expected (an empty table is a list"] = { "give", { ids = {}, names = {} } },
+      ["result.ids: list expected"] = { "give", { ids = json.object {} } },
       ["result is missing"] = { "read" },
       ["view.secret is unknown"] = { "show", { total = 1, secret = 2 } },
     } do
@@ -176,6 +176,7 @@ describe("a typed application in a test", function()
     assert.equal(200, call_and_view("add", { items = { { sku = "a", count = 2 } } }, true))
     assert.equal(422, call_and_view("add", { items = {}, note = "refuse" }, true))
     assert.equal(200, call_and_view("first", {}, true))
+    assert.equal(200, call_and_view("give", { value = { ids = {}, names = {} } }, true))
   end)
 
   it("offers its signatures to the console and to phub call", function()

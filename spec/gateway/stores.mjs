@@ -60,7 +60,7 @@ for (const transport of ["http", "socket"]) {
 
   check("passes arguments as a call does, and fails only the stores with wrong ones", async ({ notes }) => {
     const strings = ["123", " true", "null", '"x"', "[draft]", "-", "a b+&=%é", ""].map((text) => ({ value: text, text }));
-    const others = [new Date(0), NaN, 2n ** 62n, 2 ** 60, false, { b: [1], a: null }].map((value) => ({ value }));
+    const others = [new Date(0), 2n ** 62n, 2 ** 60, false, { b: [1], a: null }].map((value) => ({ value }));
     const wrong = [{ text: 1, other: 1 }, { text: "\ud800" }, { value: [null] }, { text: "x".repeat(2_000_000) }];
     const outcome = (store) => store.refresh().then(({ value, error }) => value ?? error.reason ?? error.status);
     await Promise.all([

@@ -2,6 +2,7 @@
 local callable = require "phub.internal.callable"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
+local declared_objects = require "phub.internal.declared_objects"
 local defaults = require "phub.actor.state.defaults"
 local find_observers = require "phub.actor.base.find_observers"
 local find_options = require "phub.find.options"
@@ -293,6 +294,7 @@ function declare.new(name, options)
   unserved.note(def.declarer)
   def.sources = sources.read(def.declarer)
   def.defaults = default_values
+  def.mark_view = def.view_type and declared_objects.marker(assert(signature.parse_view(def.view_type)).shape)
   def.allow_takes_state = takes_state(options.allow)
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS

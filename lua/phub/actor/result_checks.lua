@@ -1,6 +1,8 @@
 -- Compares results and views with their declared types, on a node that rehearses. Other nodes never load this module.
 --
 -- A mismatch is reported like a rehearsal's difference, and the value is passed on: an error could suspend the actor.
+local core = require "phub.core"
+local declared_objects = require "phub.internal.declared_objects"
 local json = require "phub.json"
 local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
@@ -24,7 +26,8 @@ local function check(slot, value)
     if slot.is_optional or slot.type == "any" then return nil end
     return " is missing"
   end
-  local text, err = json.encode(value)
+  local mark_objects = declared_objects.marker(slot.shape)
+  local text, err = core.json_encode_public(mark_objects and mark_objects(value) or value)
   if text then value, err = json.decode(text, { max_size = #text, max_values = #text, max_depth = MAX_DEPTH }) end
   if err then return " is not JSON: " .. err.message end
   local _, problem = shapes.convert(slot.shape, value, true)

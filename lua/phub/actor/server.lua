@@ -34,6 +34,8 @@ local users = require "phub.actor.presence.users"
 
 local server = {}
 
+local IS_PLAIN = { ["nil"] = true, boolean = true, string = true } -- JSON holds every such result
+
 -- The state as tables. An instance whose state is packed does not keep them.
 local function data_of(instance)
   local data = instance.data
@@ -96,6 +98,7 @@ local function call_method(instance, plan, message)
   instance.fields = data
   local reply, cause = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
   if cause then log_refusal(instance, message, reply, cause) end
+  if not IS_PLAIN[type(reply[1] or reply.details)] then messages.check_json(message, reply) end
   instance.fields = false
   if instance.new_timers then dropped.check(instance, message[1]) end
   if instance.is_deleted then

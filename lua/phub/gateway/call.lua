@@ -25,6 +25,7 @@ local call = {
 ---@field key_seconds? number
 ---@field trace? phub.trace.context
 ---@field has_tables? boolean  among the arguments
+---@field is_one_way? true  nobody gets the result
 ---@field is_json? true  the result is its JSON text already
 
 --- By a reader's plan. Asking for JSON makes the message larger, which pays only for tables.
@@ -38,7 +39,7 @@ local BAD_LIFETIME = failure.bad_request "Phub-Key-Lifetime: a whole number of s
 local LONG_LIFETIME = "Phub-Key-Lifetime: at most %d seconds expected"
 local NEVER_RAN = { not_found = true, no_child = true, key_reused = true } -- among the errors of calls.recall
 local MIN_TIME_SHARE = 0.1 -- of the timeout, which `allow` leaves to the call
-local FROM_BACKEND = { kind = "backend" }
+local FROM_BACKEND = { kind = "backend", takes_json = true }
 
 --- Replaces the client's key by the form in which actors store it.
 ---@param wanted phub.gateway.call
@@ -109,6 +110,7 @@ local function send(timeout, lease, wanted, message)
   if not err then
     if is_json then wanted.is_json = true end
     admission.end_call(lease, wanted, key, result, 200)
+    if wanted.plan.mark_objects then return (turns.run(lease.account, wanted.plan.mark_objects, result)) end
     return result
   end
   local failed = failure_of(wanted.plan, err)
@@ -131,7 +133,7 @@ local function recall(lease, wanted, sub)
   local denial = lease:take_call(id, core.self())
   if denial then return nil, denial end
   local result, err = calls.recall(def, id, message, wanted --[[@as phub.once.keyed_options]])
-  if not err then return result end
+  if not err then return wanted.plan.mark_objects and wanted.plan.mark_objects(result) or result end
   if NEVER_RAN[err.code] then return nil, failure.forbidden() end
   if admission.may_be_queued(err) then admission.hold_abandoned(lease, def, #wanted.body, wanted.timeout) end
   return nil, failure.of_read(err)
@@ -180,17 +182,18 @@ function call.run(caller, wanted)
   local message, problem = message_of(wanted)
   if turn then turns.finish(lease.account, turn) end
   if not message then return nil, failure.bad_request(assert(problem)) end
+  local takes_json = not wanted.is_one_way or nil
   if sub then
     message.caller = sub
-    wanted.origin = { kind = "user", name = sub, trace = wanted.trace }
-  elseif wanted.trace then
-    wanted.origin = { kind = "backend", trace = wanted.trace }
+    wanted.origin = { kind = "user", name = sub, trace = wanted.trace, takes_json = takes_json }
+  elseif wanted.trace or not takes_json then
+    wanted.origin = { kind = "backend", trace = wanted.trace, takes_json = takes_json }
   else
     wanted.origin = FROM_BACKEND
   end
 
   if not plan.is_reader then return send(wanted.timeout, lease, wanted, message) end
-  if returns_tables[plan] then message.takes_json = true end
+  if returns_tables[plan] and not plan.mark_objects then message.takes_json = true end
   local result, failed = admission.run_read(lease, wanted.timeout, send, lease, wanted, message)
   if type(result) == "table" then returns_tables[plan] = true end
   return result, failed

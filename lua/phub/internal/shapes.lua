@@ -221,7 +221,7 @@ function shapes.convert(shape, value, is_exact)
   if type(value) ~= "table" then return nil, mismatch end
   if core.json_is_object(value) ~= wants_object then
     if next(value) ~= nil then return nil, mismatch end
-    if is_exact then return nil, mismatch .. " (an empty table is a list, unless it is a json.object)" end
+    if is_exact then return nil, mismatch end
     value = wants_object and setmetatable({}, core.json_object) or {}
   end
   local problem = CONTENTS[kind](shape, value, is_exact)

@@ -15,6 +15,7 @@
 #include "preempt/pieces.h"
 #include "process/once.h"
 #include "values/describe.h"
+#include "values/nulls.h"
 #include "values/values.h"
 
 /* ---- jansson's trees */
@@ -74,12 +75,56 @@ static int fail(lua_State *L, const char *code, const char *message) {
   return 2;
 }
 
+/* ---- Null members */
+
+static const char null_rule_key = 0;
+
+/* See lua/phub/once/replay/json_nulls.lua. */
+static bool keeps_nulls(lph_ctx *ctx, lua_State *L, bool is_decoding) {
+  bool keeps = true;
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &null_rule_key) == LUA_TFUNCTION) {
+    lua_pushboolean(L, is_decoding);
+    lua_pushboolean(L, lph_is_journalled(ctx));
+    lua_call(L, 2, 1);
+    keeps = lua_toboolean(L, -1);
+  }
+  lua_pop(L, 1);
+  return keeps;
+}
+
+/* set_null_rule(decide) */
+static int set_null_rule(lua_State *L) {
+  lua_settop(L, 1);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &null_rule_key);
+  return 0;
+}
+
+/* nulls(object) -> the list of its null members, which must not be changed; or nothing */
+static int nulls(lua_State *L) {
+  return lph_nulls_push(L, 1) ? 1 : 0;
+}
+
+/* set_nulls(object, list or nil) -> the object */
+static int set_nulls(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TTABLE);
+  lua_settop(L, 2);
+  if (!lua_isnil(L, 2)) luaL_checktype(L, 2, LUA_TTABLE);
+  for (lua_Unsigned i = lua_rawlen(L, 2); i > 0; i--, lua_pop(L, 1))
+    luaL_argcheck(L, lua_rawgeti(L, 2, (lua_Integer)i) == LUA_TSTRING, 2, "names expected");
+  if (lua_rawlen(L, 2) > 0) lph_nulls_set(L, 1);
+  lua_settop(L, 1);
+  return 1;
+}
+
 /* ---- Decoding */
+
+typedef enum null_members { UNDECIDED, KEPT, DROPPED } null_members;
 
 typedef struct decoder {
   lph_ctx *ctx;
   lua_State *L;
   bool allows_null;
+  null_members nulls;
   const char *problem;
   bool has_path; /* the problem is reported with `path` */
   char *path;    /* LPH_PATH bytes: that of the value with the problem, built from its end */
@@ -115,16 +160,33 @@ static bool push_array(decoder *d, const json_t *array, lua_Integer levels) {
   return true;
 }
 
+/* Gives the table on the top the names that are null in the object. */
+static void remember_nulls(decoder *d, json_t *object, int count) {
+  if (d->nulls == UNDECIDED) d->nulls = keeps_nulls(d->ctx, d->L, true) ? KEPT : DROPPED;
+  if (d->nulls == DROPPED) return;
+  lua_createtable(d->L, count, 0);
+  lua_Integer last = 0;
+  for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
+    if (!json_is_null(json_object_iter_value(at))) continue;
+    lua_pushstring(d->L, json_object_iter_key(at));
+    lua_rawseti(d->L, -2, ++last);
+  }
+  lph_nulls_set(d->L, lua_gettop(d->L) - 1);
+}
+
 static bool push_object(decoder *d, json_t *object, lua_Integer levels) {
   bool is_empty = true;
+  int null_count = 0;
   lua_createtable(d->L, 0, (int)json_object_size(object));
   for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
     json_t *value = json_object_iter_value(at);
+    null_count += json_is_null(value);
     if (json_is_null(value)) continue;
     if (!push_value(d, value, levels)) return add_step(d, json_object_iter_key(at), 0);
     lua_setfield(d->L, -2, json_object_iter_key(at));
     is_empty = false;
   }
+  if (null_count) remember_nulls(d, object, null_count);
   lph_kind_push(d->ctx, d->L, is_empty ? LPH_KIND_JSON_OBJECT : LPH_KIND_JSON_DECODED);
   lua_setmetatable(d->L, -2);
   return true;
@@ -228,14 +290,20 @@ static bool push_old_text(lua_State *L, const char *text, size_t n) {
   return true;
 }
 
-static int push_text(lua_State *L, bool hides_causes) {
+static int push_text(lua_State *L, bool is_public) {
   lph_ctx *ctx = lph_get(L);
-  lph_json_writing w = {.hides_causes = hides_causes};
+  lph_json_writing w = {.hides_causes = is_public, .repairs_text = is_public};
   lua_settop(L, 1);
+  lua_pushvalue(L, 1);
   int err = lph_json_write(ctx, L, &w);
+  if (w.has_nulls && lph_is_journalled(ctx) && !keeps_nulls(ctx, L, false)) {
+    w.drops_nulls = true;
+    lua_settop(L, 1);
+    err = lph_json_write(ctx, L, &w);
+  }
   if (err) return lph_error(L, err, "value%s: %s", repair_utf8(w.path), w.problem);
   bool needs_old_text = w.has_floats && lph_has_old_rules(ctx);
-  if (needs_old_text && !push_old_text(L, lua_tostring(L, 1), lua_rawlen(L, 1)))
+  if (needs_old_text && !push_old_text(L, lua_tostring(L, -1), lua_rawlen(L, -1)))
     return lph_raise(L, PH_ENOMEM, NULL);
   if (!w.has_hidden) return 1;
   lua_pushnil(L);
@@ -248,8 +316,8 @@ static int encode(lua_State *L) {
   return push_text(L, false);
 }
 
-/* encode_public(value): the same without the causes of errors. A third result is true if the value
- * has one. */
+/* encode_public(value): the same without the causes of errors, and with U+FFFD for bytes that are
+ * not UTF-8. A third result is true if the value has a cause. */
 static int encode_public(lua_State *L) {
   return push_text(L, true);
 }
@@ -281,6 +349,9 @@ static const luaL_Reg functions[] = {{"json_decode", decode},
                                      {"json_encode_small", encode_small},
                                      {"json_is_object", is_object},
                                      {"json_old_text", old_text},
+                                     {"json_nulls", nulls},
+                                     {"json_set_nulls", set_nulls},
+                                     {"json_set_null_rule", set_null_rule},
                                      {NULL, NULL}};
 
 static void add_kind(lph_ctx *ctx, lua_State *L, int kind, const char *name) {

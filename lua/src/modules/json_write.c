@@ -12,6 +12,7 @@
 #include "modules/json_text.h"
 #include "process/once.h"
 #include "values/describe.h"
+#include "values/nulls.h"
 #include "values/values.h"
 
 enum {
@@ -98,8 +99,9 @@ static bool put_string(writer *w, const char *text, size_t n, const char *proble
     const char *at = skip_literal(text, end);
     if (at > text && !put(w, text, (size_t)(at - text))) return false;
     if (at == end) return put(w, "\"", 1);
-    if (*at & 0x80) return refuse(w, PH_ENOTSERIAL, problem);
-    if (!put_escape(w, *at)) return false;
+    bool is_invalid = *at & 0x80;
+    if (is_invalid && !w->writing->repairs_text) return refuse(w, PH_ENOTSERIAL, problem);
+    if (!(is_invalid ? put(w, "\xEF\xBF\xBD", 3) : put_escape(w, *at))) return false;
     text = at + 1;
   }
 }
@@ -247,10 +249,28 @@ static void hide_outside_message(writer *w, int idx) {
   }
 }
 
+/* Writes the null members of the object on the top that have no value. A name stays valid without
+ * its place on the stack, because the object keeps its list alive. */
+static bool put_nulls(writer *w, int idx, int depth) {
+  lua_State *L = w->L;
+  for (uint32_t i = 1; lph_nulls_push(L, idx) >= i; i++) {
+    lua_rawgeti(L, idx + 1, i);
+    lua_replace(L, idx + 1);
+    lua_pushvalue(L, idx + 1);
+    bool is_unset = lua_rawget(L, idx) == LUA_TNIL;
+    w->writing->has_nulls |= is_unset;
+    if (is_unset && !put_member(w, idx + 1, depth)) return false;
+    lua_settop(L, idx);
+  }
+  lua_settop(L, idx);
+  return true;
+}
+
 static bool put_members(writer *w, int idx, int kind, int depth) {
   lua_State *L = w->L;
   size_t start = w->out->len, first = w->members.len;
   bool hides_reason = w->writing->hides_causes && may_have_cause(L, idx, kind);
+  if (lph_is_json_kind(kind) && !w->writing->drops_nulls && !put_nulls(w, idx, depth)) return false;
   for (lua_pushnil(L); lua_next(L, idx); lua_settop(L, idx + 1)) {
     if (hides_reason && is_text(L, idx + 1, "message")) hide_outside_message(w, idx);
     if (hides_reason && is_text(L, idx + 1, "reason"))

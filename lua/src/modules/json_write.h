@@ -10,8 +10,10 @@
 typedef struct lph_json_writing {
   bool is_small_data; /* refuses much work, and what a message would refuse or treat specially */
   bool hides_causes;  /* leaves out the `reason` of errors, except that of a refusal */
+  bool repairs_text;  /* writes U+FFFD for each byte that is not UTF-8 */
+  bool drops_nulls;   /* leaves out the members of values/nulls.h */
   bool has_hidden;    /* the results begin here */
-  bool has_floats;
+  bool has_floats, has_nulls;
   const char *problem; /* static; with an error, as is `path` */
   char path[LPH_PATH]; /* of the value with the problem */
 } lph_json_writing;

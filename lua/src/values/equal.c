@@ -2,6 +2,7 @@
  * order of a table's keys depends on its past and on the node. */
 #include <string.h>
 
+#include "values/nulls.h"
 #include "values/values.h"
 
 static bool equals(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth);
@@ -28,6 +29,23 @@ static bool equals_items(lph_ctx *ctx, lua_State *L, ph_reader *r, const ph_toke
   return has_pairs(L, table, header->len);
 }
 
+/* Compares the null members of the object on the top with the first pairs, and takes those off the
+ * header's count. */
+static bool equals_nulls(lph_ctx *ctx, lua_State *L, ph_reader *r, ph_token *header) {
+  int table = lua_gettop(L);
+  uint32_t count = lph_nulls_push(L, table);
+  bool is_equal = count <= header->len;
+  for (uint32_t i = 1; i <= count && is_equal; i++) {
+    ph_token value;
+    lua_rawgeti(L, table + 1, i);
+    is_equal = equals(ctx, L, r, 1) && ph_r_next(r, &value) == 0 && value.type == PH_T_NIL;
+    lua_pop(L, 1);
+    header->len--;
+  }
+  lua_settop(L, table);
+  return is_equal;
+}
+
 /* Decoded JSON objects are marked by the width of their map's header, where that is possible. */
 static int packed_kind(const lph_ctx *ctx, int kind, const ph_token *header) {
   bool can_mark = header->type == PH_T_MAP ? header->len <= LPH_MAX_DECODED_PAIRS
@@ -49,8 +67,11 @@ static bool equals_table(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
   }
   if (header.type != PH_T_ARRAY && header.type != PH_T_MAP) return false;
   if (*tag == LPH_MAP32 && header.len <= LPH_MAX_DECODED_PAIRS) kind = LPH_KIND_JSON_DECODED;
-  int own_kind = packed_kind(ctx, lph_table_kind(ctx, L, -1), &header);
-  return own_kind >= 0 && (uint64_t)own_kind == kind && equals_items(ctx, L, r, &header, depth);
+  int table_kind = lph_table_kind(ctx, L, -1), own_kind = packed_kind(ctx, table_kind, &header);
+  if (own_kind < 0 || (uint64_t)own_kind != kind) return false;
+  bool is_list = header.type == PH_T_ARRAY && header.len > 0; /* it is packed without its nulls */
+  if (lph_is_json_kind(table_kind) && !is_list && !equals_nulls(ctx, L, r, &header)) return false;
+  return equals_items(ctx, L, r, &header, depth);
 }
 
 static bool equals_string(lua_State *L, ph_reader *r) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "values/keys.h"
+#include "values/nulls.h"
 #include "values/values.h"
 #include "values/versioned.h"
 
@@ -190,6 +191,9 @@ static int unpack_item(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth, rece
     if (rc == 0 && *tag == LPH_MAP32 && t.len <= LPH_MAX_DECODED_PAIRS) {
       lph_kind_push(ctx, L, LPH_KIND_JSON_DECODED);
       lua_setmetatable(L, -2);
+      ph_reader pairs;
+      ph_reader_init(&pairs, tag, (size_t)(r->p - tag));
+      if (ph_r_next(&pairs, &t) == 0) lph_nulls_unpack(L, pairs, t.len);
     }
     return rc;
   case PH_T_EXT:

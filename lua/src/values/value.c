@@ -4,6 +4,7 @@
 
 #include "values/describe.h"
 #include "values/keys.h"
+#include "values/nulls.h"
 #include "values/values.h"
 #include "values/versioned.h"
 
@@ -213,6 +214,7 @@ static int copy_table(lph_ctx *ctx, lua_State *L, int src, int depth) {
     lua_insert(L, -2);
     if ((rc = copy_rest(ctx, L, src, src + 1 + 2 * HELD, depth + 1)) < 0) return rc;
   }
+  if (lph_is_json_kind(kind) && lph_nulls_push(L, src)) lph_nulls_set(L, lua_gettop(L) - 1);
   lua_replace(L, src);
   while (held--) lua_rawset(L, src);
   if (kind) {
@@ -337,6 +339,22 @@ static int put_map_header(packer *pk, size_t at, uint32_t n, bool is_decoded) {
   return check_room(pk, 0);
 }
 
+/* Packs the pairs that begin a JSON object (values/nulls.h), and counts them in *n. */
+static int pack_nulls(packer *pk, int idx, uint32_t *n) {
+  int top = lua_gettop(pk->L), rc = 0;
+  *n = lph_nulls_push(pk->L, idx);
+  for (uint32_t i = 1; i <= *n && rc == 0; i++) {
+    size_t size;
+    lua_rawgeti(pk->L, top + 1, i);
+    const char *name = lua_tolstring(pk->L, -1, &size);
+    if ((rc = check_room(pk, size)) == 0) ph_w_str(pk->out, name, size);
+    ph_w_nil(pk->out);
+    lua_pop(pk->L, 1);
+  }
+  lua_settop(pk->L, top);
+  return rc;
+}
+
 /* Lua does not tell the number of pairs. The header is written last, which saves a traversal. */
 static int pack_map(packer *pk, int idx, bool is_decoded, int depth) {
   lua_State *L = pk->L;
@@ -345,6 +363,7 @@ static int pack_map(packer *pk, int idx, bool is_decoded, int depth) {
   size_t at = ph_buf_size(pk->out);
   uint32_t n = 0;
   ph_w_nil(pk->out);
+  if (is_decoded && (rc = pack_nulls(pk, idx, &n)) < 0) return rc;
   for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1), n++) {
     int type = lua_type(L, key);
     if (lph_is_key(L, key, type))
@@ -376,7 +395,9 @@ static int pack_object(packer *pk, int idx, int kind, int depth) {
   pk->out = &inner;
   pk->limit = limit > out->len ? limit - out->len : 0;
   ph_w_uint(&inner, (uint64_t)kind);
-  int rc = pack_plain(pk, idx, false, depth);
+  bool has_nulls = kind == LPH_KIND_JSON_OBJECT && lph_nulls_push(pk->L, idx);
+  if (has_nulls) lua_pop(pk->L, 1);
+  int rc = pack_plain(pk, idx, has_nulls, depth);
   pk->out = out;
   pk->limit = limit;
   if (rc == 0 && inner.oom) rc = PH_ENOMEM;

@@ -3,7 +3,8 @@
 --
 -- Whether a table is a JSON object is no part of the name, so that `{}` and `json.object()` identify the same timer. The
 -- timer's note says it, with one letter for each table in the order of the name. A timer that was set in a trace has "+"
--- and the traceparent before these letters.
+-- and the traceparent before these letters. If an object has null members, ";" and the letters follow again, each with
+-- the escaped names of such members. 0.9.0 does not read that far.
 local core = require "phub.core"
 
 local timer_names = { MAX_BYTES = 64 << 10 }
@@ -13,6 +14,7 @@ local LETTERS = { [core.json_object] = "o", [core.json_decoded] = "d" }
 local METATABLES = { o = core.json_object, d = core.json_decoded }
 local SECOND = " once"
 local PLAIN, TRACED = "-", "^%+(%x+%-%x+%-%x+%-%x%x)"
+local NULLS = "[%%0-9A-F,]*"
 
 local ESCAPES, BYTES = {}, {}
 for byte = 0, 255 do
@@ -43,6 +45,9 @@ local function write(value)
   end
   table.sort(fields, is_before)
   local letters = { LETTERS[getmetatable(value)] or PLAIN }
+  for _, member in ipairs(letters[1] ~= PLAIN and core.json_nulls(value) or {}) do
+    letters[#letters + 1] = member:gsub(".", ESCAPES) .. ","
+  end
   for _, field in ipairs(fields) do letters[#letters + 1] = letters_of[field] end
   return "{" .. table.concat(fields, ",") .. "}", table.concat(letters)
 end
@@ -54,7 +59,9 @@ end
 function timer_names.encode(message)
   local arguments, letters = {}, {}
   for i = 2, message.n do arguments[i - 1], letters[#letters + 1] = write(message[i]) end
-  return message[1] .. "(" .. table.concat(arguments, ",") .. ")", table.concat(letters):match "^.*[^-]"
+  local name, note = message[1] .. "(" .. table.concat(arguments, ",") .. ")", table.concat(letters)
+  if note:find "," then return name, note:gsub(NULLS, "") .. ";" .. note end
+  return name, note:match "^.*[^-]"
 end
 
 --- The name of a single timer beside a schedule of the same call (slots.lua).
@@ -77,7 +84,10 @@ local function read(name, at, next_letter)
   if text then return text:gsub("%%..", BYTES), after end
   text, after = name:match("^([^,=){}]+)()", at)
   if text then return tonumber(text) or WORDS[text], after end
-  local fields = setmetatable({}, METATABLES[next_letter()])
+  local letter, nulls = next_letter()
+  local fields, members = setmetatable({}, METATABLES[letter]), {}
+  for member in (nulls or ""):gmatch "([^,]*)," do members[#members + 1] = member:gsub("%%..", BYTES) end
+  core.json_set_nulls(fields, members)
   if name:sub(at, at + 1) == "{}" then return fields, at + 2 end
   while name:find("^[{,]", at) do
     local key, equals = read(name, at + 1, next_letter)
@@ -91,7 +101,8 @@ end
 ---@param note? string
 ---@return phub.actor.message
 function timer_names.decode(name, note)
-  local next_letter = (not core.once_has_old_rules() and note or ""):gsub(TRACED, ""):gmatch "."
+  local letters = (not core.once_has_old_rules() and note or ""):gsub(TRACED, ""):gsub("^.*;", "")
+  local next_letter = letters:gmatch("(.)(" .. NULLS .. ")")
   if name:sub(-#SECOND) == SECOND then name = name:sub(1, -#SECOND - 1) end
   local method, at = name:match "^([^(]*)()"
   local message = { method, n = 1 }

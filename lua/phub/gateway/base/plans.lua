@@ -1,4 +1,5 @@
 -- What all calls of a public method have in common, computed at the first of them.
+local declared_objects = require "phub.internal.declared_objects"
 local signature = require "phub.internal.signature"
 
 local plans = {}
@@ -8,6 +9,7 @@ local plans = {}
 ---@field method string
 ---@field params phub.gateway.signature
 ---@field is_reader boolean
+---@field mark_objects? phub.object_marker  for its result
 
 local by_type = {} ---@type table<phub.actor.definition, table<string, phub.gateway.plan>>
 
@@ -17,11 +19,13 @@ local by_type = {} ---@type table<phub.actor.definition, table<string, phub.gate
 local function add(def, method)
   local declared = def.public and rawget(def.public, method)
   if not declared then return nil end
+  local params = assert(signature.parse(declared))
   by_type[def] = by_type[def] or {}
   by_type[def][method] = {
     def = def,
     method = method,
-    params = assert(signature.parse(declared)),
+    params = params,
+    mark_objects = params.result and declared_objects.marker(params.result.shape),
     is_reader = def.readers ~= nil and def.readers[method] == true,
   }
   return by_type[def][method]

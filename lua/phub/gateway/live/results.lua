@@ -9,6 +9,7 @@ local failure = require "phub.gateway.base.failure"
 local Lanes = require "phub.gateway.live.lanes"
 local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
+local plans = require "phub.gateway.base.plans"
 local read_batches = require "phub.actor.read_batches"
 local snapshots = require "phub.gateway.live.snapshots"
 local view = require "phub.gateway.live.view"
@@ -144,7 +145,10 @@ function Results:member_of(reader, outcome)
   local reply, err = once.result(outcome)
   if reply and reply.reason ~= nil then err = messages.refusal(self.def, reader, reply) end
   if err and err.code ~= "refused" then return FAILED end
-  local text, problem = core.json_encode_public(err and failure.of_call(err).error or assert(reply)[1])
+  local value = err and failure.of_call(err).error or assert(reply)[1]
+  local mark_objects = not err and assert(plans.get(self.def, reader)).mark_objects
+  if mark_objects then value = mark_objects(value) end
+  local text, problem = core.json_encode_public(value)
   if text then return (err and '"error":' or '"view":') .. text end
   core.log("error", ("gateway: the result of %s:%s is not JSON: %s"):format(self.def.name, reader, core.text(problem)))
   return FAILED

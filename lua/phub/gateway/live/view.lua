@@ -71,6 +71,7 @@ end
 ---@return any err
 local function encode(def, ok, value)
   local text, err = nil, value
+  if ok and def.mark_view then value = def.mark_view(value) end
   if ok then text, err = core.json_encode_public(value) end
   if not text then core.log("error", ("gateway: the view of %s has failed: %s"):format(def.name, core.text(err))) end
   return text, err

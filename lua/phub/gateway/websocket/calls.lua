@@ -118,6 +118,7 @@ function Calls:run(job)
   end
   if job.is_view then return view.get(job, job.timeout, job.def, job.name) end
   if not job.plan then return nil, call.NO_METHOD end
+  if not job.id then job.is_one_way = true end
   return call.run(job, job)
 end
 

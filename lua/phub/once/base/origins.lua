@@ -11,6 +11,7 @@ local origins = {}
 ---@field kind? string  absent if the sender is the child that the envelope names, or the program
 ---@field name? string
 ---@field trace? phub.trace.context
+---@field takes_json? true  the sender writes the reply as JSON
 ---@field answers? table  of a task to its owner or its map: see lua/phub/actor/tasks/answers.lua
 
 --- What `enter` has given the calling process.
@@ -46,6 +47,13 @@ function origins.current()
   local self = core.once_is_intercepted() and core.once_instance(core.self())
   if not (self and self.run) then return origins.entered() end
   return origins.from_child(self.id, self.run.origin)
+end
+
+--- The origin in the envelope of the running callback's message.
+---@return phub.once.origin?
+function origins.of_message()
+  local self = core.once_instance(core.self())
+  return self and self.run and self.run.message.origin
 end
 
 --- The span in which the calling code runs, or in which its callback has just failed.
