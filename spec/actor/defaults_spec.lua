@@ -20,6 +20,13 @@ local OLD = "state = { n = 1 },"
 local NEW = 'state = { n = 1, plan = "trial" }, defaults = { tags = {}, plan = "free", is_vip = false },'
 local FILLED = { n = 1, tags = {}, plan = "free", is_vip = false }
 
+local function count_stored(wanted)
+  local query = require "phub.find.query"
+  local plan = query.counting((assert(query.plan("user", { where = { plan = wanted } }))))
+  plan.is_stored = true
+  return (assert(require "phub.find".execute(plan, 1000)))
+end
+
 describe("the defaults of a type", function()
   after_each(gateway.finish)
 
@@ -39,9 +46,9 @@ describe("the defaults of a type", function()
     cluster[1]:run(function()
       local User = actor "user"
       assert.same(FILLED, User("ann"):peek())
-      assert.equal(0, User.count { where = { plan = "free" } })
+      assert.same({ 2, 0 }, { User.count { where = { plan = "free" } }, count_stored "free" })
       assert(User("ann"):tag "a")
-      assert.equal(1, User.count { where = { plan = "free" } })
+      assert.same({ 2, 1 }, { User.count { where = { plan = "free" } }, count_stored "free" })
       assert.same(FILLED, User("bob"):get())
       assert.same({ n = 1, tags = {}, plan = "trial", is_vip = false }, User("new"):peek())
     end)
@@ -55,8 +62,9 @@ describe("the defaults of a type", function()
       local User = actor "user"
       assert(User("ann"):set("plan", false))
       assert.is_false(User("ann"):get().plan)
-      assert(User("ann"):set("plan", nil))
       assert.equal(1, User.count { where = { plan = "free" } })
+      assert(User("ann"):set("plan", nil))
+      assert.same({ 2, 1 }, { User.count { where = { plan = "free" } }, count_stored "free" })
       assert.equal("free", User("ann"):get().plan)
     end)
   end)

@@ -64,7 +64,7 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert.not_matches("warning", each(0, "tenant=8 --delete"))
     end)
 
-    it("reaches sleepers by their defaults, unless they have another value, and warns of older states", function()
+    it("reaches sleepers by their defaults and migrations, unless they have another value", function()
       eventually(function() return not phub(0, "ps"):find(node.name, 1, true) end, gateway.MS)
       node.process:signal "term"
       node.process:wait(gateway.MS)
@@ -72,7 +72,8 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       node:start():await_ready()
       assert.matches("0 of 0 actors", each(0, "seats>=2 --delete"))
       assert.matches("user:bob\n.*1 of 1 actor deleted", each(0, "tenant=7 seats<2 is_locked=false --delete"))
-      assert.matches("phub state migrate user.*2 actors: user:ann, user:fay\n", each(0, "plan=free --call set hit 1"))
+      assert.equal("2\n", phub(0, "find user plan=paid --count"))
+      assert.matches("2 actors: user:ann, user:fay\n", each(0, "plan=free --call set hit 1"))
       assert.equal("2\n", phub(0, "find user hit=1 --count"))
     end)
   end)

@@ -177,7 +177,7 @@ describe("a collection", function()
     assert.matches(":1: the collection members is no table: .*put", call("try", USES[1]))
   end)
 
-  it("warns once if the default count cuts a list", function()
+  it("lists all rows of a range, unless first or last is given", function()
     local cluster <close>, call = start { grow = function(_, count, range)
       for n = 1, count do actor.rows "members":append(n) end
       return #actor.rows "members":list(range)
@@ -186,9 +186,8 @@ describe("a collection", function()
     for _, range in ipairs { { first = 100 }, { last = 100 }, { from = 4 }, { below = 101 } } do
       assert.equal(100, call("grow", 1, range))
     end
+    assert.same({ 1204, 1203 }, { call("grow", 1100), call("grow", 0, { from = 2 }) })
     assert.equal(0, count_warnings(cluster))
-    assert.same({ 100, 100, 1 }, { call("grow", 0), call("grow", 0, { from = 2 }), count_warnings(cluster) })
-    assert.matches("traps_spec.lua:%d+: list has returned only the first 100 rows of members", cluster:log())
   end)
 end)
 

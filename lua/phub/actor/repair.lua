@@ -28,23 +28,10 @@ local requests = {}
 
 -- ---- Reading
 
-local function matches(plan, id, packed, conditions)
-  local selection <close> = query.selection(plan, conditions)
+local function matches(plan, id, packed)
+  local selection <close> = query.selection(plan)
   selection:offer(id:sub(#plan.type + 2), packed)
   return query.rows(plan, selection)[1] ~= nil
-end
-
---- The fields whose default meets the plan's condition.
----@param plan phub.find.plan
----@return table<string, true>
-function repair.matching_defaults(plan)
-  local def = registry.get(plan.type)
-  local packed = core.state_pack(def and def.defaults or {})
-  local fields = {}
-  for _, condition in ipairs(plan.conditions) do
-    if matches(plan, plan.type .. ":any", packed, { condition }) then fields[condition.field] = true end
-  end
-  return fields
 end
 
 -- The state as a method would see it; as it is stored if this node's code cannot use it.
@@ -60,10 +47,9 @@ end
 --- Wakes nobody, and needs no declared type.
 ---@param id string
 ---@param ms number
----@param plan? phub.find.plan
----@param is_decoded? boolean  the plan sees the state after its migration, and with its defaults
+---@param plan? phub.find.plan  sees the state after its migration, and with its defaults
 ---@return phub.actor.repair.facts?, phub.error?
-function requests.inspect(id, ms, plan, is_decoded)
+function requests.inspect(id, ms, plan)
   local start, err = once.find_start(HUB, id, ms)
   if not start then return nil, err end
   local read = rows.exist(HUB) and rows.state_with_records or states.read_one
@@ -75,7 +61,7 @@ function requests.inspect(id, ms, plan, is_decoded)
     life = once.life_of(start, packed),
     start = start,
     exists = select(2, core.state_value(packed)) ~= nil,
-    matches = plan and matches(plan, id, is_decoded and as_decoded(id, packed) or packed),
+    matches = plan and matches(plan, id, as_decoded(id, packed)),
     has_journal = core.state_record(packed, once.JOURNAL) ~= nil,
   }
 end

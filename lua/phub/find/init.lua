@@ -3,6 +3,8 @@
 local ask = require "phub.peer.ask"
 local catalog = require "phub.find.catalog"
 local core = require "phub.core"
+local current = require "phub.find.current"
+local fields = require "phub.find.fields"
 local pages = require "phub.find.pages"
 local query = require "phub.find.query"
 local task = require "phub.find.task"
@@ -12,6 +14,7 @@ local find = {}
 local HUB = catalog.HUB
 local TIMEOUT_MS = 10000
 local FORWARDED_SHARE = 0.95 -- of the time that is left, so that the member's error arrives in time
+local STEP_MARGIN = (" "):rep(64) -- stands for what a step records beside its result
 
 local turn = 0
 
@@ -39,7 +42,9 @@ local function attempt(plan, deadline)
   if problem then return nil, problem end
   if not member then return require "phub.find.directory".find(HUB, plan, deadline) end
   local left = task.left(deadline)
-  local question = { plan.is_count and "count" or "find", plan, left * FORWARDED_SHARE }
+  local stored = core.copy(plan)
+  stored.is_stored = true
+  local question = { plan.is_count and "count" or "find", stored, left * FORWARDED_SHARE }
   local rows, err = task.spawn(ask.node, member, question, left):await(left)
   if err and task.left(deadline) == 0 then return nil, core.error("timeout", "no member has answered in time") end
   return rows, err
@@ -51,11 +56,28 @@ end
 function find.execute(plan, ms)
   if not core.is_alive(HUB) then return nil, core.error("not_alive", "no actors run here: call actor.start") end
   local deadline = core.now() + ms
-  local rows, err = task.retry(deadline, function() return attempt(plan, deadline) end)
-  if err and err.code == "too_large" then
-    return nil, core.error("too_large", "the page exceeds max_message: select fewer fields, or lower the limit")
+  if plan.after then plan.after.value = fields.normalise(plan.after.value) end -- 0.9.0 sends any selected value
+  local function fetch(part)
+    return task.retry(deadline, function() return attempt(part, deadline) end)
   end
+  local rows, err = current.find(fetch, plan, deadline)
+  if err and err.code == "too_large" then return nil, core.error("too_large", pages.TOO_LARGE) end
   return rows, err
+end
+
+--- The page of a query, which has all rows if the query has no limit.
+---@param given phub.find.query
+---@param plan phub.find.plan  of the query
+---@param ms number
+---@return phub.find.page?, phub.error?
+function find.read(given, plan, ms)
+  local deadline = core.now() + ms
+  local function fetch(part) return find.execute(part, task.left(deadline)) end
+  local rows, err
+  if given.limit then rows, err = fetch(plan) else rows, err = pages.whole(fetch, plan) end
+  if not rows then return nil, err end
+  if not given.limit then plan.limit = #rows + 1 end
+  return query.page(given, plan, rows)
 end
 
 --- The number of rows on all pages of the plan.
@@ -75,9 +97,7 @@ function find.page(type_name, given)
   local plan, err = query.plan(type_name, given)
   if not plan then return nil, err end
   core.check_wait()
-  local rows, problem = find.execute(plan, given.timeout or TIMEOUT_MS)
-  if not rows then return nil, problem end
-  return query.page(given, plan, rows)
+  return find.read(given, plan, given.timeout or TIMEOUT_MS)
 end
 
 --- Returns the number of rows on all pages, whether or not the caller is a method.
@@ -97,7 +117,14 @@ end
 ---@param given phub.find.query
 ---@return any, phub.error?
 function find.step(name, type_name, given)
-  local function read() return (name == "count" and find.count or find.page)(type_name, given) end
+  local function read()
+    if name == "count" then return find.count(type_name, given) end
+    local page, err = find.page(type_name, given)
+    if not page then return nil, err end
+    err = select(2, core.once_pack({ page, STEP_MARGIN }, "page")) -- the step would raise, and could suspend the actor
+    if not err then return page end
+    return nil, err.code == "too_large" and core.error("too_large", pages.TOO_LARGE) or err
+  end
   require "phub.once".declare_query(read)
   return require "phub.gen_server".step(name .. " " .. type_name, read)
 end

@@ -38,7 +38,7 @@ local pools = {} ---@type table<string, phub.find.pool>
 local function is_served_by(plan, index)
   local is_fixed, fixed = {}, 0
   for _, condition in ipairs(plan.conditions) do
-    if condition.equal ~= nil then
+    if condition.equal ~= nil or condition.is_absent then
       is_fixed[condition.field] = true
       fixed = fixed + 1
     elseif condition.field ~= plan.order then

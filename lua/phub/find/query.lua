@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local cursor = require "phub.find.cursor"
 local fields = require "phub.find.fields"
+local order = require "phub.find.order"
 local schema = require "phub.internal.schema"
 local task = require "phub.find.task"
 
@@ -15,14 +16,14 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field where? table<string, phub.find.value|phub.find.range>
 ---@field order? string  a field, with "-" before it for descending order; default: by name
 ---@field select? string[]  the fields to return; default: all
----@field limit? integer  1 to 1,000; default 100
+---@field limit? integer  1 to 1,000; default: all
 ---@field after? string  `next` of the previous page
 ---@field min_version? integer  the query fails while an actor of the type has an older state
 ---@field timeout? number  ms; default 10,000
 
 ---@class phub.find.row
 ---@field name string
----@field fields table<string, phub.find.value>
+---@field fields table<string, any>  only a selected one can be another value than a phub.find.value
 
 ---@class phub.find.page
 ---@field [integer] phub.find.row
@@ -33,18 +34,20 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@class phub.find.condition : phub.find.range
 ---@field field string
 ---@field equal? phub.find.value
+---@field is_absent? true  only states without the field match
 
 ---@class phub.find.plan
 ---@field type string
 ---@field conditions phub.find.condition[]
 ---@field order? string
 ---@field is_descending boolean
----@field select? string[]  includes the order
+---@field select? string[]  ends with the order
 ---@field limit integer  one more than the page has
 ---@field is_count? true  the result is the number of matches instead of rows
 ---@field after? phub.find.position
 ---@field min_version? integer
 ---@field below_version? integer  only older states match
+---@field is_stored? true  judges the stored fields, whatever the code would make of them
 ---@field lists_ruined? boolean  the name of a ruined actor tells whether the page needs it
 
 local MOST_CONDITIONS, MOST_SELECTED = 16, 100
@@ -141,14 +144,14 @@ function query.plan(type_name, given)
   end
   local after = cursor.read(given.order, given.after)
   if given.after ~= nil and not after then return refuse("after", "this is no cursor of a query with this order") end
-  local order = given.order and given.order:match "^%-?(.*)"
+  local field = given.order and given.order:match "^%-?(.*)"
   local select = given.select and { table.unpack(given.select) }
-  if select then select[#select + 1] = order end
+  if select then select[#select + 1] = field end
   return {
-    type = type_name, conditions = conditions, order = order, is_descending = order ~= given.order, select = select,
+    type = type_name, conditions = conditions, order = field, is_descending = field ~= given.order, select = select,
     limit = math.floor(given.limit or query.DEFAULT_LIMIT) + 1, after = after,
     min_version = given.min_version and math.floor(given.min_version),
-    lists_ruined = not order and not given.min_version,
+    lists_ruined = not field and not given.min_version,
   }
 end
 
@@ -160,6 +163,18 @@ function query.counting(plan)
     limit = 0, is_count = true }
 end
 
+--- A copy of a plan or a count that lists the same actors by name. Without its order, the plan loses its cursor too.
+---@param plan phub.find.plan
+---@return phub.find.plan
+function query.by_name(plan)
+  local copy = core.copy(plan)
+  if plan.order then copy.after = nil end
+  copy.order = nil
+  copy.is_descending = false
+  copy.is_count = nil
+  return copy
+end
+
 --- An empty selection for the plan (lua/src/find/find.c), which the caller closes.
 ---@param plan phub.find.plan
 ---@param conditions? phub.find.condition[]  instead of the plan's
@@ -169,6 +184,7 @@ function query.selection(plan, conditions)
   local packed = pack(plan.limit) .. pack(plan.below_version or 0) .. pack(plan.order) .. pack(plan.is_descending) ..
     pack(after.value) .. pack(after.name)
   for _, condition in ipairs(conditions or plan.conditions) do
+    if condition.is_absent then packed = packed .. pack(condition.field) .. pack(0) .. pack(nil) end
     for number, relation in pairs(RELATIONS) do
       local value = condition[relation]
       if value ~= nil then packed = packed .. pack(condition.field) .. pack(number) .. pack(value) end
@@ -208,7 +224,7 @@ function query.page(given, plan, rows)
     page[i] = { name = rows[i].name, fields = fields.pick(rows[i].fields, given.select) }
   end
   local last = rows[plan.limit] and rows[plan.limit - 1]
-  if last then page.next = cursor.write(given.order, { name = last.name, value = last.fields[plan.order] }) end
+  if last then page.next = cursor.write(given.order, order.position(plan, last)) end
   return page
 end
 

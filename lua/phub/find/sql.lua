@@ -58,7 +58,7 @@ local function row(...) return "(" .. table.concat({ ... }, ", ") .. ")" end
 local function test_of(statement, plan, condition)
   local rank, text = key_of_field(condition.field)
   local function compare(operator, value) return row(rank, text) .. operator .. row(key_of_value(statement, value)) end
-  if condition.equal ~= nil then return compare(" = ", condition.equal) end
+  if condition.equal ~= nil or condition.is_absent then return compare(" = ", condition.equal) end
   local kind = type(condition.from or condition.below)
   if kind == "nil" then return nil end
   local near = condition.from and compare(" >= ", condition.from) or rank .. FLOORS[kind]

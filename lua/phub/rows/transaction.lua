@@ -238,11 +238,6 @@ function Transaction:list(c, range)
 end
 
 ---@param c phub.rows.collection
----@param below? phub.rows.key
----@return phub.rows.key?
-function Transaction:last_key(c, below) return index_of(self, c):last(nil, below, 1)[1] end
-
----@param c phub.rows.collection
 function Transaction:clear(c)
   if c.tally.count == 0 then return end
   for _, key in ipairs(index_of(self, c):first(nil, nil, c.tally.count)) do c.writes[key] = false end

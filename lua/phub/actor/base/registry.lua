@@ -19,6 +19,7 @@ local registry = { HUB = catalog.HUB, MAX_NAME = actor_names.MAX_BYTES }
 ---@field code_digest? integer  see code.lua
 ---@field place string  where the type was declared, or else first mentioned
 ---@field allow_takes_state? boolean  it has a fourth parameter
+---@field mark_view? phub.object_marker  by the option `view_type`
 ---@field readers? table<string, true>  the option `reads`
 ---@field creators? table<string, true>  the option `created_by`
 ---@field drops_history? true  the option `history` is 0
@@ -36,6 +37,7 @@ function registry.add(def) declared[def.name] = def end
 ---@param name any
 ---@return phub.actor.definition?
 function registry.get(name) return declared[name] end
+catalog.get = registry.get
 
 --- All types, sorted by name.
 ---@return phub.actor.definition[]

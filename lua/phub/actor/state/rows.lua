@@ -4,7 +4,6 @@ local core = require "phub.core"
 local format = require "phub.rows.format"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
-local program = require "phub.internal.program"
 local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
 local stores = require "phub.rows.store"
@@ -12,8 +11,8 @@ local transactions = require "phub.rows.transaction"
 
 local rows = {}
 
-local DEFAULT_LIST, MAX_LIST = 100, 1000
-local CUT = "list has returned only the first %d rows of %s. Give the option first or last, and read on with from"
+local MAX_LIST = 1000
+local LIST_OF_0_9 = 100 -- rows, without first or last
 
 --- An ordered map inside the actor whose method is running.
 ---@class phub.actor.collection
@@ -39,7 +38,7 @@ function Guarded:__pairs() refuse_table_use(self, "loop over the results of :lis
 ---@class phub.actor.range
 ---@field from? phub.rows.key  the lowest key
 ---@field below? phub.rows.key  all keys are lower than this one
----@field first? integer  how many rows from the beginning of the range; by default 100, at most 1,000
+---@field first? integer  how many rows from the beginning of the range; by default all, else at most 1,000
 ---@field last? integer  how many from its end instead
 
 local function check_declared(def, name)
@@ -125,7 +124,7 @@ end
 
 local RANGE = { from = is_key, below = is_key, first = is_length, last = is_length }
 
---- Copies of the first or the last rows of a range, in ascending order of their keys.
+--- Copies of the rows of a range, or of its first or last ones, in ascending order of their keys.
 ---@param range? phub.actor.range
 ---@return any[] values
 ---@return phub.rows.key[] keys
@@ -134,14 +133,10 @@ function Collection:list(range)
   range = range == nil and {} or range --[[@as table]]
   mistakes.check_options("list", range, RANGE)
   if range.first and range.last then mistakes.raise "list: give either first or last" end
-  local below = format.key(range.below)
-  local values, keys = transaction:list(collection, { from = format.key(range.from), below = below,
-    first = range.first or DEFAULT_LIST, last = range.last })
-  local fills_default = #keys == DEFAULT_LIST and not (range.first or range.last)
-  if fills_default and transaction:last_key(collection, below) ~= keys[#keys] then
-    program.warn_once(program.place(), CUT:format(DEFAULT_LIST, name_of(self)))
-  end
-  return values, keys
+  local count = collection.tally.count
+  local is_cut = count > LIST_OF_0_9 and not (range.first or range.last or once.has_rules_of(release.V0_10))
+  return transaction:list(collection, { from = format.key(range.from), below = format.key(range.below),
+    first = range.first or is_cut and LIST_OF_0_9 or count, last = range.last })
 end
 
 ---@return integer

@@ -1,4 +1,5 @@
 -- Reads the committed states of actors.
+local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local defaults = require "phub.actor.state.defaults"
 local hub_states = require "phub.hub.states"
@@ -72,6 +73,7 @@ function states.decode(def, name, packed, cancelled)
   if ok then return state end
   return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(version, core.text(state)))
 end
+catalog.decode = states.decode
 
 --- The actor's committed state: `fetch`, and then `decode`.
 ---@param def phub.actor.definition

@@ -62,9 +62,10 @@ local function mark_inner_formulas(text)
   return (text:gsub('(\t[ "]*)=', "%1'="))
 end
 
----@param value? string|number|boolean
+---@param value any
 ---@return string
 function csv.cell(value)
+  if type(value) == "table" or type(value) == "userdata" then value = json.encode(value) end
   if type(value) ~= "string" then return value == nil and "" or json.encode(value) end
   local text = value:gsub("[^\t\r\n]+", out.plain)
   return '"' .. (is_misread(text) and "'" or "") .. mark_inner_formulas(text):gsub('"', '""') .. '"'

@@ -113,7 +113,7 @@ local function check_defaults(found, def, id, stored)
       found:add(id, {
         severity = "note", kind = "default_not_stored", type = def.name, place = def.place,
         text = ("states do not store the default of %s yet"):format(field),
-        advice = ("They get it even if a method has cleared the field with nil. If find has to see the field, " ..
+        advice = ("They get it even if a method has cleared the field with nil. To keep finds by the field fast, " ..
           "run phub state migrate %s after the deploy."):format(def.name),
       })
     end

@@ -49,7 +49,7 @@ end
 ---@param first_row phub.each.first_row
 ---@param type_name string
 ---@param words string[]
----@param texts string[]  to which this function and the next three append
+---@param texts string[]  to which this function and the next two append
 function misses.add_other_types(first_row, type_name, words, texts)
   for _, reading in ipairs(misses.other_readings(words)) do
     local plan = query.plan(type_name, { where = reading.where, select = { reading.field } })
@@ -78,20 +78,6 @@ function misses.add_foreign_syntax(words, texts)
       table.insert(texts, fact .. "; conditions have neither patterns nor lists")
     end
   end
-end
-
---- Sleepers whose fields a migration has yet to change.
----@param first_row phub.each.first_row
----@param type_name string
----@param version integer
----@param texts string[]
-function misses.add_older_states(first_row, type_name, version, texts)
-  local plan = assert(query.plan(type_name, { select = {} }))
-  plan.below_version = version
-  local row = version > 1 and first_row(plan)
-  if not row then return end
-  table.insert(texts, ("%s:%s has a state from before version %d, and conditions see such states as they are " ..
-    "stored; to convert them first, run phub state migrate %s"):format(type_name, row.name, version, type_name))
 end
 
 --- Fields that no actor has. An absent value sorts before all others.

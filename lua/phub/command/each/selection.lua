@@ -114,8 +114,8 @@ local function select_undeclared(session, plan, words, list, no_type)
   for _, reading in ipairs(misses.other_readings(words)) do warn(reading.advice) end
 end
 
--- The actors that match only by a default which they have not stored. A field that a query does not see may also hold a
--- table, or be set by a migration, so the node judges each candidate.
+-- The actors that match only by a default which they have not stored, and that a node of 0.9.0 does not find. A field that
+-- a query does not see may also hold a table, or be set by a migration, so the node judges each candidate.
 ---@param session phub.each.session
 ---@param plan phub.find.plan
 ---@param list phub.each.list
@@ -164,10 +164,6 @@ local function select_declared(session, plan, list)
   end
   local err = select_by_defaults(session, plan, list)
   if err then return err end
-  if list.count > 0 then
-    bulk.note(("including %s by a default that is not stored, which phub find does not see")
-      :format(bulk.counted(list.count, "actor")))
-  end
   local sink = session.given.delete and with_lives(session, into(list), plan) or into(list)
   return find(session, plan, without(list, sink))
 end
@@ -175,10 +171,9 @@ end
 ---@param session phub.each.session
 ---@param plan phub.find.plan
 ---@param words string[]
----@param version integer
 ---@param is_empty boolean  no actor has matched
 ---@return string[]?, phub.error?
-local function explain_misses(session, plan, words, version, is_empty)
+local function explain_misses(session, plan, words, is_empty)
   return bulk.persist(session.given, session.ms, function(node)
     local texts, err = {}, nil
     local function first_row(wanted)
@@ -187,7 +182,6 @@ local function explain_misses(session, plan, words, version, is_empty)
       return row
     end
     misses.add_other_types(first_row, plan.type, words, texts)
-    misses.add_older_states(first_row, plan.type, version, texts)
     if is_empty then
       misses.add_foreign_syntax(words, texts)
       misses.add_unknown_fields(first_row, plan, texts)
@@ -203,13 +197,13 @@ end
 ---@return phub.error?
 function selection.fill(session, plan, words, list)
   local call = session.given.call
-  local version, problem = ask(session, { "actor_version", plan.type })
+  local _, problem = ask(session, { "actor_version", plan.type })
   local is_removed = problem and problem.code == "not_found" and not plan.type:find "^_" -- those types are phub's own
   if is_removed and not call then return select_undeclared(session, plan, words, list, problem) end
   if call and not problem then problem = select(2, work.check_call(session, plan.type, call)) end
   problem = problem or select_declared(session, plan, list)
   if problem or not words[1] then return problem end
-  local texts, failure = explain_misses(session, plan, words, version, list.count == 0)
+  local texts, failure = explain_misses(session, plan, words, list.count == 0)
   if not texts then warn("the search for actors that the conditions miss has failed: " .. tostring(failure)) end
   for _, text in ipairs(texts or {}) do warn(text) end
 end

@@ -52,6 +52,17 @@ local function plan_of(type_name, wanted)
   return query.plan(type_name, given)
 end
 
+--- A selected value that JSON cannot hold is left out, so that one actor takes no list down.
+---@param row phub.find.row
+---@return table
+local function json_row(row)
+  for field, value in pairs(row.fields) do
+    local may_fail = type(value) == "table" or type(value) == "userdata" or math.type(value) == "float"
+    if may_fail and not core.json_encode_public { { { value } } } then row.fields[field] = nil end
+  end
+  return { name = row.name, fields = json.object(row.fields) }
+end
+
 --- phub's own messages may name nodes or the database, so they are not passed on.
 ---@param lease phub.gateway.lease
 ---@param config phub.gateway.config
@@ -63,18 +74,15 @@ local function respond(lease, config, def, wanted)
   if not plan then return response.bad_request(assert(invalid).message) end
   return admission.run_find(lease, function()
     local deadline, count = core.now() + math.min(wanted.timeout or math.huge, config.timeout), nil
-    local found, err = find.execute(plan, task.left(deadline))
-    if found and wanted.count then
-      count = #found
-      if plan.after or count == plan.limit then count, err = find.total(plan, task.left(deadline)) end
+    local page, err = find.read(wanted, plan, task.left(deadline))
+    if page and wanted.count then
+      count = #page
+      if plan.after or page.next then count, err = find.total(plan, task.left(deadline)) end
     end
     if err and err.code == "too_large" then return response.error(500, err.code, err.message) end
-    if err then return response.error(503, err.code, "the list cannot be read at the moment") end
-    local page, rows = query.page(wanted, plan, found), {}
-    for i, row in ipairs(page) do
-      local name = utf8.len(row.name) and row.name or row.name:gsub("[\x80-\xFF]", "\u{FFFD}")
-      rows[i] = { name = name, fields = json.object(row.fields) }
-    end
+    if err or not page then return response.error(503, assert(err).code, "the list cannot be read at the moment") end
+    local rows = {}
+    for i, row in ipairs(page) do rows[i] = json_row(row) end
     return response.json { rows = rows, next = page.next or json.null, count = count }
   end) or response.busy "too many lists are being read"
 end

@@ -1,0 +1,88 @@
+-- Makes rows of whole states, as this node's code would see them. Wakes no actor, and stores nothing.
+local catalog = require "phub.find.catalog"
+local core = require "phub.core"
+local fields = require "phub.find.fields"
+local hub_states = require "phub.hub.states"
+local order = require "phub.find.order"
+local program = require "phub.internal.program"
+local task = require "phub.find.task"
+
+local states = {}
+
+local UNUSABLE = "migrate_state fails for some states of %s, so finds judge those as they are stored: run phub check"
+
+--- A state that the code cannot use is judged as it is stored, so that one such actor takes no list down.
+---@param def phub.actor.definition
+---@param name string
+---@param packed string
+---@return any
+local function decode(def, name, packed)
+  local state, err = catalog.decode(def, name, packed)
+  if not err then return state end
+  if err.code == "bad_state" then program.advise(def.place, UNUSABLE, def.name) end
+  return (select(2, core.state_value(packed)))
+end
+
+---@param plan phub.find.plan
+---@param name string
+---@param state any
+---@return phub.find.row?  nil if the state does not match
+local function row_of(plan, name, state)
+  if type(state) ~= "table" then return nil end
+  for _, condition in ipairs(plan.conditions) do
+    if not order.meets(condition, fields.normalise(rawget(state, condition.field))) then return nil end
+  end
+  local shown = {}
+  for _, field in ipairs(plan.select or {}) do
+    local value = rawget(state, field)
+    shown[field] = fields.normalise(value) or value
+  end
+  if plan.select or plan.is_count then return { name = name, fields = shown } end
+  for field, value in core.unordered_next, state do
+    if fields.is_name(field) then shown[field] = fields.normalise(value) end
+  end
+  return { name = name, fields = shown }
+end
+
+---@param def phub.actor.definition
+---@param plan phub.find.plan
+---@param ids string[]
+---@param deadline number
+---@return phub.find.row[]?, phub.error?
+local function read(def, plan, ids, deadline)
+  local rows, is_read = {}, {}
+  while ids[1] do
+    local entries = {}
+    local function take(part) table.move(part, 1, #part, #entries + 1, entries) end
+    local ok, problem = hub_states.read(catalog.HUB, ids, task.left(deadline), take, "bare")
+    if not ok then return nil, problem end
+    for _, entry in ipairs(entries) do
+      local err, name = entry.err, entry.id:sub(#def.name + 2)
+      if err and err.code ~= "no_child" and err.code ~= "not_found" then return nil, err end
+      if not (err or is_read[entry.id]) then rows[#rows + 1] = row_of(plan, name, decode(def, name, entry.packed)) end
+      is_read[entry.id] = true
+    end
+    local rest = {}
+    for _, id in ipairs(ids) do
+      if not is_read[id] then table.insert(rest, id) end
+    end
+    ids = rest
+  end
+  if core.once_is_stopping(catalog.HUB) then return nil, core.error("not_alive", "the hub of actors is stopping") end
+  return rows
+end
+
+--- The rows of those actors that meet the plan's conditions. A migration runs in another process than the caller, which
+--- may be a method.
+---@param def phub.actor.definition
+---@param plan phub.find.plan
+---@param ids string[]
+---@param deadline number
+---@return phub.find.row[]?, phub.error?
+function states.rows(def, plan, ids, deadline)
+  return task.retry(deadline, function()
+    return task.spawn(read, def, plan, ids, deadline):await(task.left(deadline))
+  end)
+end
+
+return states
