@@ -6,11 +6,12 @@ local closing = require "phub.internal.closing"
 local core = require "phub.core"
 require "phub.internal.error"
 local senders = require "phub.internal.senders"
+local unread = require "phub.internal.unread"
 
 ---@class phub.future.object
 ---@field state? "resolved"|"rejected"
 ---@overload fun(timeout?: number): any, any
-local Future = {}
+local Future = { job = false, make = false, waiters = false, watchers = false } -- defaults spare the __index below
 Future.__index = Future
 Future.__name = "phub.future"
 
@@ -79,7 +80,7 @@ local function check_ms(timeout, name, arg)
 end
 
 local function read_error(fut)
-  async.note_read(fut)
+  unread.note_read(fut)
   return fut.err
 end
 
@@ -137,6 +138,21 @@ function Future:reject(err)
   return done(self, "rejected")
 end
 
+--- Kills the function of `future.async` or `node.async`, and rejects the future with `cancelled`.
+---@return boolean  false when it is done already
+function Future:cancel()
+  check(self, "cancel", 1)
+  local job = self.job
+  if job then return async.cancel(job) end
+  if self.state then return false end
+  error("only a future of future.async or node.async has work to cancel: complete another one with :reject", 2)
+end
+
+function Future:__close()
+  local job = self.job
+  if job then async.cancel(job) end
+end
+
 -- Somebody has found the future not done, and goes on without it. A journal records that (once/effects/starts_and_stops.lua).
 local function missed(fut)
   local on_miss = rawget(fut, "on_miss")
@@ -186,7 +202,8 @@ function Future:await(timeout)
   if not self.state then
     local waiters = self.waiters or { nil } -- room for one
     self.waiters = waiters
-    local in_time, ref = core.park(waiters, timeout)
+    local job = self.job
+    local in_time, ref = (job and async.park or core.park)(waiters, timeout, job)
     if not in_time and not self.state then
       forget(waiters, ref)
       missed(self)
@@ -207,6 +224,9 @@ function Future:on_done(fn)
     error(("bad argument #1 to 'on_done' (function expected, got %s)"):format(type(fn)), 2)
   end
   local sender = senders.current() -- rather than that of the process which completes the future
+  if sender then sender:note_spawn() end
+  local job = self.job
+  if job then async.observe(job) end
   local function call(fut)
     local pid = core.spawn(function() fn(outcome(fut)) end)
     if pid then senders.assign(pid, sender) end
@@ -265,7 +285,7 @@ local Hooks = {
 
 -- Waits until `looks(i, fut)` has answered something for one of the futures that are done; it is asked
 -- about each future once.
-local function until_one_with(hooks, list, timeout, looks)
+local function until_one_with(hooks, list, timeout, is_any, looks)
   local waiters, answer = {}, nil
   for i = 1, #list do
     local fut = list[i]
@@ -282,7 +302,7 @@ local function until_one_with(hooks, list, timeout, looks)
       table.insert(hooks[fut], hook)
     end
   end
-  if not answer then core.park(waiters, timeout) end
+  if answer then async.note_awaited(list) else async.park_for_list(waiters, timeout, list, is_any) end
   local result = answer -- a future that is missed may be done afterwards
   for i = 1, #list do
     if not list[i].state then missed(list[i]) end
@@ -330,7 +350,7 @@ function future.all(list, timeout)
   if not ok then return nil, bad end
   local left = #list
   if left == 0 then return {} end
-  local failed = until_one(list, timeout, function(i, fut)
+  local failed = until_one(list, timeout, false, function(i, fut)
     left = left - 1
     if fut.state == "rejected" then return i end
     return left == 0 and 0
@@ -351,7 +371,7 @@ function future.any(list, timeout)
   if not ok then return nil, bad end
   local left = #list
   if left == 0 then return nil, core.error("invalid_argument", "an empty list") end
-  local first = until_one(list, timeout, function(i, fut)
+  local first = until_one(list, timeout, true, function(i, fut)
     left = left - 1
     return (fut.state == "resolved" or left == 0) and i
   end)

@@ -291,6 +291,7 @@ describe("every function:", function()
   local f = phub.future.new()
   for name, more in pairs {
     await = { R("#1 to 'await' %(milliseconds expected.*got string", f, "x"), E("timeout", f, 0) },
+    cancel = { R("only a future of future.async or node.async has work to cancel", f) },
     is_done = { G(false, f) },
     on_done = { R("#1 to 'on_done' %(function expected, got nil", f, nil) },
     resolve = {},

@@ -1,4 +1,5 @@
 -- future.async and node.async.
+local command = require "spec.support.simulated_command"
 local once = require "spec.support.once"
 local phub = require "phub"
 local testing = require "phub.testing"
@@ -8,7 +9,10 @@ local function setup()
   function work.echo(...) return table.pack(...) end
   function work.where() return phub.node.self() end
   function work.nothing() end
-  function work.decline() return nil, "no_funds" end
+  function work.decline(ms)
+    if ms then phub.process.sleep(ms) end
+    return nil, "no_funds"
+  end
   function work.crash() error "on purpose" end
   function work.exit(reason) phub.process.exit(reason) end
   function work.unsendable() return { callback = print } end
@@ -16,6 +20,10 @@ local function setup()
     phub.process.trap_exit(true)
     table.insert(work.started, phub.process.self())
     phub.process.sleep(math.huge)
+  end
+  function work.nest()
+    phub.future.async(work.hang)
+    work.hang()
   end
   package.loaded.work = work
   package.preload.broken = function() error "does not load" end
@@ -27,6 +35,12 @@ local function running(node)
     for _, pid in ipairs(package.loaded.work.started) do count = count + (phub.process.alive(pid) and 1 or 0) end
     return count
   end)
+end
+
+local function processes(cluster)
+  local count = 0
+  for _, node in ipairs(cluster) do count = count + node:run(function() return #phub.process.list() end) end
+  return count
 end
 
 local function lines(cluster, text) return select(2, tostring(cluster:log()):gsub(text, "")) end
@@ -100,6 +114,71 @@ for _, way in ipairs {
       assert.equal(0, lines(cluster, "has failed"))
     end)
 
+    it("logs once for each line that it has killed a function that nobody has awaited", function()
+      run(function(start) start("hang"):await(100) end)
+      cluster:sleep(100)
+      assert.equal(0, lines(cluster, "was killed"))
+      for _ = 1, 2 do run(function(start) start "hang" end) end
+      cluster:sleep(100)
+      assert.equal(1, lines(cluster, "async_spec.lua:%d+: %a+.async was killed because its caller has ended"))
+    end)
+
+    it("ends the function, and those that it has started, on cancel and on <close>", function()
+      local before = processes(cluster)
+      run(function(start)
+        package.loaded.work.owner = phub.process.spawn(function()
+          local cancelled, unstarted, closed = start "nest", start "nest", nil
+          unstarted:cancel()
+          do
+            local future <close> = start "nest"
+            closed = future
+            phub.process.sleep(100)
+          end
+          package.loaded.work.seen = { cancelled:cancel(), cancelled:cancel(), select(2, cancelled:await()).code,
+            select(2, closed:await()).code }
+          phub.process.sleep(math.huge)
+        end)
+      end)
+      cluster:sleep(1000)
+      assert.same({ true, false, "cancelled", "cancelled" }, run(function() return package.loaded.work.seen end))
+      assert.equal(4, cluster[way.node]:run(function() return #package.loaded.work.started end))
+      assert.equal(before + 1, processes(cluster))
+      assert.equal(0, lines(cluster, "was killed") + lines(cluster, "has failed"))
+    end)
+
+    it("fails the future and leaves nothing behind, whichever of its processes is killed", function()
+      for victim = 1, way.node == 1 and 1 or 3 do
+        local old, new = {}, {}
+        local function list(node) return node:run(function() return phub.process.list() end) end
+        run(function(start)
+          package.loaded.work.owner = phub.process.spawn(function()
+            phub.process.receive()
+            package.loaded.work.code = select(2, start("hang"):await()).code
+          end)
+        end)
+        for _, node in ipairs(cluster) do
+          for _, pid in ipairs(list(node)) do old[tostring(pid)] = true end
+        end
+        local before = processes(cluster)
+        run(function() phub.process.send(package.loaded.work.owner, "start") end)
+        cluster:sleep(100)
+        for _, node in ipairs(cluster) do
+          for _, pid in ipairs(node:run(function()
+            local pids = {}
+            for _, pid in ipairs(phub.process.list()) do
+              if not old[tostring(pid)] and pid ~= phub.process.self() then table.insert(pids, pid) end
+            end
+            return pids
+          end)) do table.insert(new, pid) end
+        end
+        assert.equal(way.node == 1 and 1 or 3, #new)
+        run(function() phub.process.kill(new[victim], "kill") end)
+        cluster:sleep(100)
+        assert.equal("exit", run(function() return package.loaded.work.code end))
+        assert.equal(before - 1, processes(cluster))
+      end
+    end)
+
     for when, rest in pairs {
       ["its caller ends"] = function() end,
       ["its future is collected"] = function()
@@ -124,8 +203,8 @@ for _, way in ipairs {
 
     it("logs a failure that stays unread", function()
       assert.equal("no_funds", run(function(start)
-        local future = start "decline"
-        assert(future:await(0) == nil)
+        local future = start("decline", 10)
+        assert(select(2, future:await(0)).code == "timeout")
         phub.process.sleep(6000)
         return select(2, future:await())
       end))
@@ -180,6 +259,35 @@ describe("node.async", function()
     assert.equal(0, running(cluster[2]))
   end)
 
+  it("works over a slow link, with one guard", function()
+    local before = processes(cluster)
+    cluster:slow(1300, 1300)
+    cluster[1]:run(function(other)
+      phub.process.spawn(function() phub.node.async(other, "work", "hang"):await() end)
+    end, cluster[2].name)
+    cluster:sleep(6000)
+    assert.equal(1, running(cluster[2]))
+    assert.equal(before + 4, processes(cluster)) -- the caller, the requester, the guard and the function
+  end)
+
+  it("holds up the stop of its caller's node only while somebody awaits it", function()
+    local began = cluster:now()
+    local outcome = cluster[1]:run(function(other)
+      local dropped = phub.node.async(other, "work", "hang")
+      dropped:await(100)
+      local slow = phub.future.async(function()
+        local first, second = phub.node.async(other, "work", "decline", 1000), phub.node.async(other, "work", "decline", 2000)
+        return { select(2, first:await()), (select(2, second:await())) }
+      end)
+      phub.process.sleep(100)
+      assert(phub.node.stop())
+      return { slow:await(), select(2, dropped:await()).code }
+    end, cluster[2].name)
+    assert.same({ { "no_funds", "no_funds" }, "noconnection" }, outcome)
+    assert.is_true(cluster:now() - began < 5000)
+    assert.equal(0, running(cluster[2]))
+  end)
+
   it("runs the function once on a node that answers late", function()
     cluster[2]:pause()
     cluster[1]:run(function(other)
@@ -209,5 +317,55 @@ describe("in a callback with exactly_once", function()
       assert.matches("a replay would repeat this message", c:call("a", "ask", node))
       assert.equal(i, c:call("a", "ask", node, "key" .. i))
     end
+  end)
+end)
+
+describe("future.async in a child", function()
+  local function application()
+    local Clerk = phub.actor("clerk", { sleep_after = 1000, history = 100, state = { notes = 0 } })
+    function Clerk:begin(ms)
+      phub.future.async(function()
+        phub.process.sleep(ms)
+        assert(Clerk("archive", { key = "note" }):note())
+      end)
+    end
+    function Clerk:note()
+      self.notes = self.notes + 1
+      return true
+    end
+    package.loaded.clerks = Clerk
+    phub.actor.start()
+
+    local site = { init = function() return {} end }
+    function site.start() return phub.gen_server.start_link(site) end
+    function site.handle_cast(_, other)
+      phub.future.async(phub.call, "grid", other, "call back", math.huge):await()
+    end
+    function site.handle_call() return (phub.call("grid", "a", "limits", math.huge)) end
+    package.loaded.site = site
+    local specs = { { id = "a", start = { "site", "start" }, shutdown = 10 }, { id = "b", start = { "site", "start" }, shutdown = 10 } }
+    assert(phub.start_link { hub_id = "grid", child_specs = specs })
+  end
+
+  it("keeps it awake, and sends calls in its name", function()
+    local cluster <close> = testing.cluster { nodes = 1, setup = application }
+    cluster[1]:run(function() package.loaded.clerks "ann":begin(30000) end)
+    cluster:sleep(40000)
+    assert.matches("clerk:ann", phub.json.encode(cluster:history "clerk:archive"))
+    assert.matches("is asleep", (select(2, command(cluster[1], { "why", "clerk:ann" }))))
+  end)
+
+  it("is followed by the log, `phub why` and `phub inspect`", function()
+    local cluster <close> = testing.cluster { nodes = 1, setup = application }
+    cluster[1]:run(function() phub.cast("grid", "a", "b") end)
+    cluster:sleep(2000)
+    assert.equal(1, lines(cluster, "wait for each other's replies: [^\n]*child b[^\n]*child a"))
+    local run = command.session(cluster)
+    local WAIT = "for (<.->) %(future.async at [^\n]*async_spec.lua:%d+%), which waits for the reply of child b"
+    assert.matches("has waited 2.%d s " .. WAIT, (select(2, run(cluster[1], { "why", "a" }))))
+    local _, text = run(cluster[1], { "inspect", "a" })
+    local worker = assert(text:match("waits " .. WAIT), text)
+    assert.matches("functions[^\n]*\n  " .. worker:gsub("%p", "%%%0"), text)
+    assert.matches("was started by <.-> %(a%), with future.async at", (select(2, run(cluster[1], { "inspect", worker }))))
   end)
 end)

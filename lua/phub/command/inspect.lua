@@ -11,7 +11,7 @@ local MAX_HINTS = 3
 local NOT_FOUND = "no child, registered name or living pid %s was found; phub ps --processes lists them"
 local NOT_IN_HUB = "no child %s of a hub %s was found; phub ps lists the children of all hubs"
 local TIES = { { "links", "links" }, { "monitors", "monitors" }, { "monitored_by", "monitored by" },
-  { "subscriptions", "subscriptions" } }
+  { "functions", "functions" }, { "subscriptions", "subscriptions" } }
 
 -- ---- Text
 
@@ -61,6 +61,7 @@ local function say_head(report)
   if report.why then say("%s", report.why) else say("runs since %s", timestamp.in_zone(info.started * 1000)) end
   say("has used %s of CPU time and %.1f KiB, and was sent %d message%s", inspection.duration(info.busy),
     info.memory / 1024, info.received, info.received == 1 and "" or "s")
+  if report.started_by then say("was started by %s", report.started_by) end
   if activity.callback then say("is in %s%s", activity.callback, report.sender and ", from " .. report.sender or "") end
   say("%s", inspection.activity_text(activity))
   say_stack(report, "  ")

@@ -11,6 +11,7 @@ local rows = require "phub.hub.rows"
 local tasks = require "phub.inspect.tasks"
 local timestamp = require "phub.internal.timestamp"
 local transfers = require "phub.inspect.transfers"
+local waits = require "phub.inspect.processes.waits"
 
 local why = {}
 
@@ -24,6 +25,8 @@ local NO_DATABASE = "the database does not answer"
 ---@field child? string
 ---@field process? string  otherwise a pid or a registered name
 ---@field node? string  where the callee runs; nil: the call could not be sent yet
+---@field async? string  the wait is for the function of this future.async, which `process` runs
+---@field inner? phub.why.call  that function's own wait
 
 ---@class phub.why.holder  a node that has the child
 ---@field node string
@@ -73,7 +76,7 @@ local function holders(hub, id)
     list[i] = { node = node, state = state }
     if node == core.node_self() and state == "running" then
       local info = core.info(detail) or {}
-      list[i].started, list[i].call = info.started, core.pending_call(detail)
+      list[i].started, list[i].call = info.started, waits.of(detail)
       local queued = mailboxes.count(detail)
       list[i].mailbox = queued > 0 and queued or nil
       list[i].once = stuck.status(detail)
@@ -267,6 +270,7 @@ end
 ---@param call phub.why.call
 ---@return string
 local function call_text(call)
+  if call.async then return ("has waited %s for %s"):format(duration_text(call.ms), waits.text(call)) end
   local callee = call.child and ("child %s of hub %s"):format(call.child, call.hub) or call.process or "a process"
   local place = call.node and " on " .. call.node or ", which could not be sent yet"
   return ("has waited %s in a call to %s%s"):format(duration_text(call.ms), callee, place)

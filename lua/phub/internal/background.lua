@@ -8,7 +8,8 @@ local core = require "phub.core"
 return function(fn, is_unheld)
   local is_intercepted = core.once_is_intercepted()
   core.once_intercept(false)
-  local ok, pid, err = pcall(is_unheld and core.spawn_unheld or core.spawn, fn)
+  local spawn = is_unheld and core.spawn_unheld or core.spawn
+  local ok, pid, err = pcall(function() return spawn(fn) end) -- senders.lua looks at the caller of a spawn
   core.once_intercept(is_intercepted)
   if not (ok and pid) then error(err or pid, 0) end
   return pid

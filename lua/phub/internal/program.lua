@@ -18,6 +18,14 @@ local warned_count = 0
 ---@return boolean
 function program.owns(info) return info.currentline > 0 and info.source:sub(1, #PHUB) ~= PHUB end
 
+--- True if phub's own Lua code runs at this level of the caller's stack.
+---@param level integer
+---@return boolean
+function program.is_phub_frame(level)
+  local info = debug.getinfo(level + 1, "S")
+  return info ~= nil and info.source:sub(1, #PHUB) == PHUB
+end
+
 --- True for a Lua function outside phub.
 ---@param value any
 ---@return boolean

@@ -1,11 +1,13 @@
 -- The party for which a process sends its calls, such as the user of a route. A process inherits it from the one that
--- spawns it: lua/src/process/process.c looks the parent up in `of_process`, and calls `assign` for the child.
+-- spawns it: lua/src/process/process.c looks the parent up in `of_process`, and calls `inherit`.
 local core = require "phub.core"
+local program = require "phub.internal.program"
 
 local senders = {}
 
 ---@class phub.sender
 ---@field owner_of fun(self: phub.sender, key: string): string?  nil: anybody may repeat this idempotency key
+---@field note_spawn fun(self: phub.sender)  the program has started work whose effects nobody follows
 
 local MIN_SWEEP = 64
 
@@ -21,12 +23,19 @@ local function sweep()
   until_sweep = MIN_SWEEP + living
 end
 
+---@param pid? phub.pid  nil for a server or a supervisor
+---@param sender phub.sender
+local function inherit(pid, sender)
+  if not program.is_phub_frame(3) then sender:note_spawn() end -- level 2 is the function that spawns
+  if pid then senders.assign(pid, sender) end
+end
+
 ---@param pid phub.pid  of this node
 ---@param sender? phub.sender
 function senders.assign(pid, sender)
   of_process[pid] = sender
   if not sender then return end
-  core.set_inheritance(of_process, senders.assign)
+  core.set_inheritance(of_process, inherit)
   until_sweep = until_sweep - 1
   if until_sweep <= 0 then sweep() end
 end

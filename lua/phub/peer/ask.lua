@@ -6,6 +6,7 @@ local server_state = require "phub.internal.server_state"
 
 local ask = {}
 
+local FIRST_REPEAT_MS = 1000
 local LATE = " has not answered in time; if a call of Lua blocks it, its log says which"
 -- An asker is parked, because a hook's handler, a start function or a coroutine cannot receive messages.
 local waiting = {} -- by number: { the asker's ref, number =, node =, parts =, received =, last_part =, is_down = }
@@ -124,6 +125,24 @@ local function wait_for(entry, timeout, each)
   end
 end
 
+---@param name string
+---@return table
+local function new_entry(name)
+  if not watches then monitors.add(on_node) end
+  watches = true
+  last = last + 1
+  local entry = setmetatable({ nil, number = last, node = name, parts = {}, received = 0 }, Entry)
+  waiting[last] = entry
+  return entry
+end
+
+local function send_and_wait(entry, question, timeout, each)
+  local name = entry.node
+  local ok, err = core.ask(name, entry.number, question)
+  if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
+  return wait_for(entry, timeout, each)
+end
+
 --- Puts a question to a node in view, and waits for the answer.
 ---@param name string
 ---@param question table  see phub.inspect.answers
@@ -132,16 +151,24 @@ end
 ---@return any
 ---@return phub.error?  `node_receive_timeout`, `noconnection`, or what the node answers
 function ask.node(name, question, timeout, each)
-  if not watches then monitors.add(on_node) end
-  watches = true
-  last = last + 1
-  local number = last
-  local entry <close> =
-    setmetatable({ nil, number = number, node = name, parts = {}, received = 0 }, Entry)
-  waiting[number] = entry
-  local ok, err = core.ask(name, number, question)
-  if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
-  return wait_for(entry, timeout, each)
+  local entry <close> = new_entry(name)
+  return send_and_wait(entry, question, timeout, each)
+end
+
+--- The same without a time limit, for a question that can be repeated. A question is lost without notice when its link
+--- is reset, so it is sent again at growing intervals. The first answer to any attempt counts.
+---@param name string
+---@param question table
+---@return any
+---@return phub.error?
+function ask.until_answered(name, question)
+  local entry <close> = new_entry(name)
+  local timeout = FIRST_REPEAT_MS
+  while true do
+    local value, err = send_and_wait(entry, question, timeout)
+    if not err or entry.received > 0 or err.code ~= "node_receive_timeout" then return value, err end
+    timeout = 2 * timeout
+  end
 end
 
 function server_state.ask_node(name, dest, timeout) return ask.node(name, { "find_server", dest }, timeout) end

@@ -1,21 +1,27 @@
 -- node.async: a function of a module that runs on another node.
 --
 -- The requester, a worker on the caller's node, asks the other node for a guard, and then calls that guard with the job.
--- The question has no effect and can be repeated. The call and the guard's monitor detect a lost connection on both sides.
+-- A requester has one guard, however often it asks. The guard runs the function as its own future.async, and ends with
+-- the requester. The call and the guard's monitor detect a lost connection on both sides.
 -- A command's hidden node may ask but not call, so it can run nothing.
 local ask = require "phub.peer.ask"
 local async = require "phub.internal.async"
 local core = require "phub.core"
+local senders = require "phub.internal.senders"
 
 local remote = {}
-
-local ASK_MS = 1000 -- a question is lost without notice when its link is reset
 
 ---@class phub.peer.job
 ---@field module string
 ---@field name string
 ---@field arguments { n: integer, [integer]: any }
 ---@field is_repeatable boolean  a replay of the caller's callback would request it again
+
+local guards = {} ---@type table<phub.pid, phub.pid>  by requester
+local calling = {} ---@type table<phub.pid, true>  the requesters that wait for their guard's reply
+
+-- Removes a key from a table when it is closed.
+local Entry = { __close = function(entry) entry.from[entry.key] = nil end }
 
 ---@param job phub.peer.job
 ---@return any
@@ -27,31 +33,64 @@ local function perform(job)
   return fn(table.unpack(job.arguments, 1, job.arguments.n))
 end
 
+-- ---- On the function's node
+
 ---@param requester phub.pid
 local function guard(requester)
+  local _ <close> = setmetatable({ from = guards, key = requester }, Entry)
   local monitor = assert(core.monitor(requester))
-  local message = core.receive()
-  if message[1] ~= "$gen_call" then return end
-  local outcome = async.guard(monitor, function() return perform(message[3]) end)
-  if outcome then core.server_reply(message[2], outcome) end
+  local call = core.receive()
+  if call[1] ~= "$gen_call" then return end
+  local future = async.start("node.async", function() return perform(call[3]) end)
+  local job = future.job
+  if job then
+    async.observe(job) -- the requester's node logs what is lost
+    local finished = assert(core.monitor(job.worker))
+    local down = core.receive(function(message)
+      return type(message) == "table" and (message[2] == monitor or message[2] == finished)
+    end)
+    if down[2] == monitor then return async.cancel(job) end
+  end
+  local value, err = future:await()
+  core.server_reply(call[2], { value = value, err = err })
 end
 
 --- Answers the question "async".
 ---@param requester phub.pid
 ---@return phub.pid?
 ---@return phub.error?
-function remote.new_guard(requester) return core.spawn(guard, requester) end
+function remote.find_guard(requester)
+  if guards[requester] then return guards[requester] end
+  local pid, err = core.spawn(guard, requester)
+  guards[requester] = pid
+  return pid, err
+end
+
+-- ---- On the caller's node
 
 ---@param node string
----@return phub.pid?
----@return phub.error?
-local function find_guard(node)
-  if node == core.node_self() then return remote.new_guard(core.self()) end
-  while true do
-    local pid, err = ask.node(node, { "async", core.self() }, ASK_MS)
-    if not err then return pid end
-    if err.code ~= "node_receive_timeout" then return nil, err end
-  end
+---@param job phub.peer.job
+---@return any
+---@return any
+local function request(node, job)
+  local pid, err = ask.until_answered(node, { "async", core.self() })
+  if not pid then return nil, err end
+  local _ <close> = setmetatable({ from = calling, key = core.self() }, Entry)
+  calling[core.self()] = true
+  local outcome, problem = core.server_call(pid, job, math.huge)
+  if not outcome then return nil, problem end
+  return outcome.value, outcome.err
+end
+
+--- The outcome is copied, as that of another node is.
+---@param job phub.peer.job
+---@return any
+---@return any
+local function perform_here(job)
+  local value, err = perform(job)
+  local outcome, problem = core.copy(value == nil and { err = err } or { value = value }, "reply")
+  if not outcome then return nil, problem end
+  return outcome.value, outcome.err
 end
 
 ---@param node string
@@ -60,15 +99,32 @@ end
 ---@param ... any
 ---@return phub.future.object
 function remote.start(node, module, name, ...)
+  local sender = senders.current()
+  if sender then sender:note_spawn() end
   return async.start("node.async", function(...)
     local job = { module = module, name = name, arguments = table.pack(...) }
     job.is_repeatable = core.once_is_intercepted()
-    local pid, err = find_guard(node)
-    if not pid then return nil, err end
-    local outcome, problem = core.server_call(pid, job, math.huge)
-    if not outcome then return nil, problem end
-    return outcome.value, outcome.err
+    if node == core.node_self() then return perform_here(job) end
+    return request(node, job)
   end, ...)
+end
+
+local was_unawaited = false
+
+--- A leaving node polls this while calls are open. Once all of them are for functions that nobody awaits, these end.
+--- That must hold twice in a row, since a process that has just got one result may go on to await the next.
+function remote.end_unawaited()
+  local unawaited = {}
+  for requester in pairs(calling) do
+    local job = async.job_of(requester)
+    if job and job.waiters == 0 then unawaited[#unawaited + 1] = job end
+  end
+  local is_unawaited = #unawaited >= core.node_calls()
+  local is_due = is_unawaited and was_unawaited
+  was_unawaited = is_unawaited and not is_due
+  for _, job in ipairs(is_due and unawaited or {}) do
+    async.abort(job, core.error("noconnection", "this node has left the cluster"), "its node has left the cluster")
+  end
 end
 
 return remote

@@ -4,6 +4,8 @@
 
 #include "hubs/once.h"
 #include "modules/modules.h"
+#include "process/async.h"
+#include "process/heritage.h"
 #include "process/once.h"
 #include "process/outbox.h"
 #include "process/reply.h"
@@ -119,7 +121,7 @@ static int start(lua_State *L, bool link) {
   memcpy(path, "args", sizeof "args");
   int rc = lph_copy(ctx, L, 2, path, sizeof path);
   if (rc < 0) return lph_error(L, rc, "%s", path);
-  lph_proc *lp = lph_server_new(ctx, L, lph_self(ctx));
+  lph_proc *lp = lph_bequeath(L, ctx, 0) ? lph_server_new(ctx, L, lph_self(ctx)) : NULL;
   if (!lp) return lph_error(L, PH_ENOMEM, NULL);
   lp->detached = !link && ctx->cur->kind != LPH_T_START;
   /* the main chunk's process stands for the OS process: it is linked to nothing by a start */
@@ -242,10 +244,11 @@ static int call(lua_State *L, lph_ctx *ctx, uint64_t since, uint64_t due) {
   memcpy(path, "message", sizeof "message");
   ph_msg *m = lph_weighed_msg(ctx, L, 2, PH_C_CALL, to.remote, path, &rc);
   if (!m) return lph_error(L, rc, "%s", path);
+  ph_pid from = lph_call_sender(t, to.remote, due);
   if (to.name)
-    rc = ph_call_named(ctx->sys, lph_self(ctx), to.name, to.len, to.node, m, &t->w, due);
+    rc = ph_call_named(ctx->sys, from, to.name, to.len, to.node, m, &t->w, due);
   else
-    rc = ph_call(ctx->sys, lph_self(ctx), to.pid, m, &t->w, due);
+    rc = ph_call(ctx->sys, from, to.pid, m, &t->w, due);
   t->call = (lph_call){.active = true, .since = since, .name = to.name};
   if (rc == 0 && due == PH_NEVER) lph_circle_log(t);
   if (rc == 0) return lph_wait(L, t, answered);

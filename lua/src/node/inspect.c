@@ -5,6 +5,7 @@
 #include "hub/verify.h"
 #include "hubs/hubs.h"
 #include "node/node.h"
+#include "process/async.h"
 
 /* ---- The node -------------------------------------------------------------------------------- */
 
@@ -274,12 +275,32 @@ static int hub_last_copies(lua_State *L) {
 
 /* ---- A process ------------------------------------------------------------------------------- */
 
+/* The task of a local process that waits; or NULL. */
+static const lph_task *waiting_task(lph_ctx *ctx, ph_pid pid) {
+  const ph_proc *p = ph_proc_find(ctx->sys, pid);
+  const lph_task *t = p && lph_is_lua(p) ? ((const lph_proc *)p->data)->task : NULL;
+  return t && t->state == LPH_WAITING ? t : NULL;
+}
+
+/* awaited_worker(pid) -> the first living worker that the process awaits, and for how many ms */
+static int awaited_worker(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  const lph_task *t = waiting_task(ctx, lph_check_pid(L, 1));
+  lph_awaited awaited = t ? lph_async_awaited(t) : (lph_awaited){0};
+  for (uint32_t i = 0; i < awaited.count; i++) {
+    if (!ph_proc_find(ctx->sys, awaited.workers[i])) continue;
+    lph_push_pid(L, awaited.workers[i]);
+    lua_pushinteger(L, t->since ? (lua_Integer)((ph_now(ctx->env) - t->since) / PH_MS(1)) : 0);
+    return 2;
+  }
+  return 0;
+}
+
 static int push_pending_call(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   char text[PH_PROC_TEXT];
-  const ph_proc *p = ph_proc_find(ctx->sys, lph_check_pid(L, 1));
-  const lph_task *t = p && lph_is_lua(p) ? ((const lph_proc *)p->data)->task : NULL;
-  if (!t || t->state != LPH_WAITING || !t->call.active) return 0;
+  const lph_task *t = waiting_task(ctx, lph_check_pid(L, 1));
+  if (!t || !t->call.active) return 0;
   ph_pid target = t->w.obj.target_pid;
   const ph_nodeent *node = target ? ph_sys_node_at(ctx->sys, ph_id_node(target)) : NULL;
   lua_createtable(L, 0, 4);
@@ -308,4 +329,5 @@ const luaL_Reg lph_inspect_functions[] = {{"counters", counters},
                                           {"hub_readiness", hub_readiness},
                                           {"hub_last_copies", hub_last_copies},
                                           {"pending_call", pending_call},
+                                          {"awaited_worker", awaited_worker},
                                           {NULL, NULL}};

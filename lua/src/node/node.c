@@ -321,6 +321,12 @@ static int node_events(lua_State *L) {
 
 /* ---- leave ---- */
 
+/* node_calls() -> the number of calls to other nodes that have no answer yet */
+static int node_calls(lua_State *L) {
+  lua_pushinteger(L, (lua_Integer)lph_get(L)->sys->calls);
+  return 1;
+}
+
 /* node_calls_over(late): see ph_node_calls_over */
 static int node_calls_over(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
@@ -388,6 +394,7 @@ static const luaL_Reg functions[] = {{"node_start", node_start},
                                      {"node_disconnect", node_disconnect},
                                      {"node_forget", node_forget},
                                      {"node_events", node_events},
+                                     {"node_calls", node_calls},
                                      {"node_calls_over", node_calls_over},
                                      {"node_leave", node_leave},
                                      {"node_left", node_left},

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "hub/hub.h"
+#include "process/heritage.h"
 #include "process/once.h"
 #include "process/outbox.h"
 
@@ -43,8 +44,7 @@ static int set_inheritance(lua_State *L) {
   return 0;
 }
 
-/* False if memory has run out. [-0, +0] */
-static bool bequeath(lua_State *L, lph_ctx *ctx, ph_pid child) {
+bool lph_bequeath(lua_State *L, lph_ctx *ctx, ph_pid child) {
   int top = lua_gettop(L), status = LUA_OK;
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &heritages_key) == LUA_TTABLE) {
     lph_push_pid(L, lph_self(ctx));
@@ -79,7 +79,7 @@ static lph_proc *spawn(lua_State *L, lph_ctx *ctx) {
     lph_error(L, PH_ENOMEM, NULL);
     return NULL;
   }
-  bool has_inherited = bequeath(L, ctx, lp->p->pid);
+  bool has_inherited = lph_bequeath(L, ctx, lp->p->pid);
   if (has_inherited && (!lph_must_hold(ctx) || lph_hold_process(ctx, lp) == 0)) return lp;
   (void)unspawn(L, lp, PH_ENOMEM);
   return NULL;

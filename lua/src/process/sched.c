@@ -1,6 +1,7 @@
 /* Plain processes, and work in the name of other processes. */
 #include <string.h>
 
+#include "process/async.h"
 #include "process/gate.h"
 #include "process/handover.h"
 #include "process/lsched.h"
@@ -104,6 +105,7 @@ static ph_run plain_done(lph_proc *lp, lph_outcome o) {
   if (lp == ctx->run_proc) lph_run_over(lp, t->L, t->failed ? -1 : o.count, NULL);
   if (t->failed) return lph_end(lp, lph_error_reason(ctx, t->L, t->self, received));
   lph_warn_unfinished(ctx, lp);
+  if (lp->p->ties) lph_async_note_return(lp->p);
   return lph_end(lp, ph_bytes_ref(ph_reason_get(ctx->sys, PH_REASON_NORMAL)));
 }
 
@@ -139,6 +141,7 @@ static void plain_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
     lph_main_woken(lph_proc_ctx(lp));
   }
   lph_proc_release(lp);
+  if (p->ties) lph_async_note_exit(p, reason);
 }
 
 const ph_behaviour lph_plain_bh = {"lua", plain_run, plain_ended};

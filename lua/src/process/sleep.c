@@ -1,11 +1,13 @@
 #include "process/sleep.h"
 
+#include "process/async.h"
 #include "process/outbox.h"
 #include "process/save.h"
 
-/* A callback is under way, a coroutine of the server's waits, or it has an outbox or receipts. */
+/* A callback or a future.async is under way, a coroutine of the server's waits, or it has an outbox
+ * or receipts. */
 static bool is_working(const lph_proc *lp) {
-  if (lp->task || lp->exit_reason) return true;
+  if (lp->task || lp->exit_reason || lph_async_has_workers(lp->p)) return true;
   return lp->foreign &&
          (!ph_list_empty(lp->foreign) || PH_CONTAINER(lp->foreign, lph_rare, foreign)->has_work);
 }

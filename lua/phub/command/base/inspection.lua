@@ -3,6 +3,7 @@ local core = require "phub.core"
 local outline = require "phub.inspect.values.outline"
 local paths = require "phub.inspect.values.paths"
 local sorted_keys = require "phub.internal.sorted_keys"
+local waits = require "phub.inspect.processes.waits"
 local why = require "phub.inspect.why"
 
 local inspection = {}
@@ -154,6 +155,7 @@ local DOING = {
 ---@param call phub.why.call
 ---@return string
 local function call_text(call)
+  if call.async then return "waits for " .. waits.text(call) end
   local callee = call.child and ("child %s of hub %s"):format(call.child, call.hub) or call.process or "a process"
   if not call.node then return ("waits to send a call to %s"):format(callee) end
   return ("waits for the reply of %s%s"):format(callee, callee:find "^<" and "" or " on " .. call.node)

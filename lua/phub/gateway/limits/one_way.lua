@@ -1,4 +1,5 @@
 -- The calls of sockets that have no id. Their senders get no answer, so a stop waits for them, and the log reports a loss.
+-- A stop waits in the same way for the functions that routes have left running.
 local core = require "phub.core"
 
 local one_way = {}

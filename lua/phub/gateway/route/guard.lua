@@ -5,11 +5,6 @@ local failure = require "phub.gateway.base.failure"
 
 local TIMEOUT_MS = 5000 -- of a call without that option
 
----@class phub.gateway.attempt  one run of a route's handler
----@field lease phub.gateway.lease  of the request
----@field pid phub.pid  of the request
----@field writes integer  its calls that may have changed an actor
-
 -- Keeps counting a call that has no answer, also if the handler is killed while it waits.
 local Pending = {}
 function Pending:__close()

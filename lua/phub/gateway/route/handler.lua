@@ -1,5 +1,7 @@
 -- Runs the handler of a route in a process of its own, so that whatever the handler does fails only its request.
 local admission = require "phub.gateway.limits.admission"
+local async = require "phub.internal.async"
+local Attempt = require "phub.gateway.route.attempt"
 local core = require "phub.core"
 local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
@@ -79,8 +81,23 @@ local function with_traceback(raised) return { raised = raised, traceback = debu
 local function failure_of_call(err, attempt)
   local failed = failure.of_call(err)
   if failed.status ~= 503 then return failed end
-  if attempt.writes == 0 then return failure.new(503, err.code, "something that the route needs is unavailable") end
+  if not attempt:may_write() then
+    return failure.new(503, err.code, "something that the route needs is unavailable")
+  end
   return failure.new(504, err.code, "the route has stopped halfway, and its earlier calls may have taken effect")
+end
+
+--- The error of a future or of an offloaded function counts as if the handler had raised what it carries.
+---@param raised any
+---@param traceback string
+---@return any
+---@return string
+local function unwrap(raised, traceback)
+  if not errors.is(raised) or raised.forwarded then return raised, traceback end
+  local reason = raised.reason
+  if raised.code == "rejected" then return reason, traceback end
+  if raised.code ~= "raised" or type(reason) ~= "table" then return raised, traceback end
+  return unwrap(reason[2], type(reason[3]) == "string" and "\n" .. reason[3] or traceback)
 end
 
 ---@param route phub.gateway.route
@@ -91,7 +108,8 @@ end
 local function failure_of(route, attempt, raised, traceback)
   local code = errors.is(raised) and raised.code
   if BAD_INPUT[code] then return BAD_INPUT[code](raised.message) end
-  local failed = code and not MISTAKES[code] and failure_of_call(raised, attempt) or route_failed(raised)
+  local is_of_call = code and not MISTAKES[code] and not async.is_exit(raised)
+  local failed = is_of_call and failure_of_call(raised, attempt) or route_failed(raised)
   if failed.status == 500 or failed.status == 504 then log(route, "has failed: " .. core.text(raised) .. traceback) end
   return failed
 end
@@ -106,7 +124,7 @@ local function respond(route, request, attempt)
   local ok, returned = xpcall(route.handler, with_traceback, request)
   if not ok then
     local caught = returned --[[@as table]]
-    return refuse(failure_of(route, attempt, caught.raised, caught.traceback))
+    return refuse(failure_of(route, attempt, unwrap(caught.raised, caught.traceback)))
   end
   local is_valid, reply = turns.run(account, pcall, result.response, returned)
   if is_valid then return reply end
@@ -141,18 +159,20 @@ local Running = {}
 function Running:__close()
   core.kill(self.pid, "kill")
   load.groups[self.pid] = nil
+  async.scopes[self.pid] = nil
 end
 
 ---@param route phub.gateway.route
 ---@param request phub.gateway.request
 ---@param path string[]
----@param timeout number
+---@param config phub.gateway.config
 ---@return phub.gateway.response
-local function run(route, request, path, timeout)
+local function run(route, request, path, config)
+  local timeout = config.timeout
   local lease, given, reply = request.lease, request_for(route, request, path), nil
-  local attempt = { lease = lease, pid = core.self(), writes = 0 }
   local origin = once.entered_origin()
   local sender <close> = Sender.new(request)
+  local attempt = Attempt.new(lease, sender, config)
   local pid, ref = assert(core.spawn_monitor(function()
     local _ <close> = once.enter_origin("route", route.pattern, origin and origin.trace, new_guard(attempt))
     senders.assign(core.self(), sender)
@@ -161,6 +181,7 @@ local function run(route, request, path, timeout)
   end))
   local _ <close> = setmetatable({ pid = pid }, Running)
   load.groups[pid] = lease.flow
+  async.scopes[pid] = attempt
   local ended = core.receive(function(message) return type(message) == "table" and message[2] == ref end, timeout)
   if reply then return reply end
   log(route, ended and "has exited: " .. core.text(ended[4]) or ("has not answered within %d ms"):format(timeout))
@@ -176,7 +197,7 @@ end
 function handler.serve(route, request, path, config)
   request.lease = config.budgets:lease(request.user and request.user.sub or not request.is_backend and route or nil)
   local denial = admission.admit(request.lease, config, request.body, route)
-  return denial and refuse(denial) or run(route, request, path, config.timeout)
+  return denial and refuse(denial) or run(route, request, path, config)
 end
 
 return handler

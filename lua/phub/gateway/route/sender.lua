@@ -10,6 +10,7 @@ local senders = require "phub.internal.senders"
 ---@field private is_backend? boolean
 ---@field private sent_key? string  the header Idempotency-Key
 ---@field private has_ended? true  the request has been answered
+---@field has_spawned? true  the handler has started work that may change an actor unseen
 local Sender = {}
 Sender.__index = Sender
 
@@ -23,6 +24,8 @@ function Sender.new(request)
 end
 
 function Sender:__close() self.has_ended = true end
+
+function Sender:note_spawn() self.has_spawned = true end
 
 --- A handler may find its user in a cookie or a link. Outside a handler, this does nothing.
 ---@param sub string  of a valid token

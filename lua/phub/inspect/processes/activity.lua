@@ -1,7 +1,7 @@
 -- What a process is doing, or waiting for.
-local core = require "phub.core"
 local mailboxes = require "phub.inspect.processes.mailboxes"
 local stacks = require "phub.inspect.processes.stacks"
+local waits = require "phub.inspect.processes.waits"
 
 local activity = {}
 
@@ -90,7 +90,7 @@ function activity.of(pid, view, frames)
   local result = activity.of_task(view.task, frames)
   local input = find_input(pid, view)
   result.callback = input and input.callback or activity.callback(view)
-  result.call = result.state == "waiting" and core.pending_call(pid) or nil
+  result.call = result.state == "waiting" and waits.of(pid) or nil
   if result.call then
     result.state = "calling"
     result.ms = result.call.ms

@@ -1,5 +1,6 @@
 -- All that `phub inspect` shows of one process of this node. The process neither runs nor changes for it.
 local activity = require "phub.inspect.processes.activity"
+local async = require "phub.internal.async"
 local core = require "phub.core"
 local mailboxes = require "phub.inspect.processes.mailboxes"
 local outline = require "phub.inspect.values.outline"
@@ -8,6 +9,7 @@ local stacks = require "phub.inspect.processes.stacks"
 local report = {}
 
 local MAX_FRAMES = 60
+local MAX_FUNCTIONS = 20
 local MAX_MESSAGES = 10
 local MAX_SUPERVISED, MAX_TREE_DEPTH = 200, 15
 local MAX_MESSAGE_INDEX = 10000
@@ -48,6 +50,8 @@ local BRIEF = { is_brief = true }
 ---@field links? phub.processes.list
 ---@field monitors? phub.processes.list
 ---@field monitored_by? phub.processes.list
+---@field functions? phub.processes.list  that it has started with future.async
+---@field started_by? string  of the process of such a function
 ---@field subscriptions? phub.processes.list
 ---@field cuts phub.outline.cut[]
 
@@ -161,6 +165,18 @@ local function add_ties(result, ties)
   end)
 end
 
+---@param result phub.processes.report
+---@param pid phub.pid
+local function add_functions(result, pid)
+  local own = async.job_of(pid)
+  result.started_by = own and ("%s, with %s"):format(mailboxes.process_text(own.owner.pid), async.describe(own))
+  local jobs, items = async.jobs_of(pid), {}
+  for i = 1, math.min(#jobs, MAX_FUNCTIONS) do
+    items[i] = ("%s (%s)"):format(core.text(jobs[i].worker), async.describe(jobs[i]))
+  end
+  result.functions = jobs[1] and { items = items, count = #jobs }
+end
+
 -- The state as the program knows it: an actor has `self`.
 ---@param view phub.processes.view
 ---@return any
@@ -226,6 +242,7 @@ function report.of(pid, query)
   result.messages = read_messages(pid, 0, result.cuts)
   result.children = read_children(pid, 0, result.cuts)
   add_ties(result, ties)
+  add_functions(result, pid)
   return result
 end
 

@@ -2,6 +2,7 @@
 --
 -- An origin travels beside the body, in envelopes and outbox records, and is saved with the journal's message. So it is
 -- no part of a key's digest or of a replay's comparison.
+local async = require "phub.internal.async"
 local contexts = require "phub.once.base.context"
 local core = require "phub.core"
 
@@ -55,6 +56,15 @@ function origins.of_message()
   local self = core.once_instance(core.self())
   return self and self.run and self.run.message.origin
 end
+
+-- The function of a future.async sends its messages as its caller does. `answers` belong to the callback's own messages.
+async.set_inheritance(function(caller)
+  local context = contexts.current(caller)
+  local origin = (context or core.once_is_intercepted()) and origins.current()
+  if not origin then return nil end
+  if origin.answers then origin = { kind = origin.kind, name = origin.name, trace = origin.trace } end
+  return { kind = "sender", origin = origin, guard = context and context.guard }
+end, contexts.enter)
 
 --- The span in which the calling code runs, or in which its callback has just failed.
 ---@return phub.trace.context?
