@@ -32,8 +32,8 @@ local function setup()
   local Book = actor("book", { state = { lines = {} }, reads = { "count" }, history = 100 })
   function Book:add(line) return table.insert(self.lines, line) or true end
   function Book:count() return #self.lines end
-  function Book:decline() return actor.refuse "declined" end
-  function Book:crash() error "on purpose" end
+  function Book.decline() return actor.refuse "declined" end
+  function Book.crash() error "on purpose" end
   package.loaded.books = Book
 
   local STEPS = {
@@ -98,7 +98,8 @@ local function new_steps(depth)
   local steps = {}
   for i = 1, math.random(3) do
     local is_group = depth < 2 and math.random(4) == 1
-    steps[i] = is_group and { steps = new_steps(depth + 1) } or { kind = pick(math.random(3) == 1 and FAILING or HARMLESS) }
+    local kinds = math.random(3) == 1 and FAILING or HARMLESS
+    steps[i] = is_group and { steps = new_steps(depth + 1) } or { kind = pick(kinds) }
     steps[i].wrapper = new_wrapper()
   end
   return steps
@@ -164,15 +165,17 @@ local function run_chain(cluster, chain, is_wrapped)
     end)
     numbers[text] = i
   end
-  cluster[1]:run(function() phub.gen_server.cast(pids[1], { hops = chain.hops, pids = pids, is_wrapped = is_wrapped }) end)
+  local message = { hops = chain.hops, pids = pids, is_wrapped = is_wrapped }
+  cluster[1]:run(function() phub.gen_server.cast(pids[1], message) end)
   cluster:sleep(chain.hops[1].timeout and 64000 or 1000)
   local seen = { outcomes = {}, deadlocks = {} }
   for text in cluster:log():sub(logged + 1):gmatch "wait for each other's replies: ([^\n]*)" do
     table.insert(seen.deadlocks, servers_in(text, numbers))
   end
   for i, node in ipairs(chain.nodes) do
-    seen.outcomes[i] = cluster[node]:run(function() return package.loaded.relay[i] end)
-    for k, text in ipairs(seen.outcomes[i]) do seen.outcomes[i][k] = text:find "<" and servers_in(text, numbers) or text end
+    local outcomes = cluster[node]:run(function() return package.loaded.relay[i] end)
+    for k, text in ipairs(outcomes) do outcomes[k] = text:find "<" and servers_in(text, numbers) or text end
+    seen.outcomes[i] = outcomes
   end
   for i, node in ipairs(chain.nodes) do cluster[node]:run(function() phub.process.kill(pids[i], "kill") end) end
   return seen
@@ -185,7 +188,8 @@ local function leftovers(node)
     for _, pid in ipairs(phub.process.list()) do
       local task = pid ~= phub.process.self() and core.process_view(pid).task
       local stack = task and task[1] and debug.traceback(task[1]) or ""
-      found[#found + 1] = (stack:find "/async%.lua" or stack:find "/unread%.lua" or stack:find "/attempt%.lua") and stack or nil
+      local is_left = stack:find "/async%.lua" or stack:find "/unread%.lua" or stack:find "/attempt%.lua"
+      if is_left then table.insert(found, stack) end
     end
     return found
   end)

@@ -127,7 +127,8 @@ for _, way in ipairs {
       local before = processes(cluster)
       run(function(start)
         package.loaded.work.owner = phub.process.spawn(function()
-          local cancelled, unstarted, closed = start "nest", start "nest", nil
+          local cancelled, unstarted = start "nest", start "nest"
+          local closed
           unstarted:cancel()
           do
             local future <close> = start "nest"
@@ -149,7 +150,13 @@ for _, way in ipairs {
     it("fails the future and leaves nothing behind, whichever of its processes is killed", function()
       for victim = 1, way.node == 1 and 1 or 3 do
         local old, new = {}, {}
-        local function list(node) return node:run(function() return phub.process.list() end) end
+        local function list(node)
+          return node:run(function()
+            local pids = {}
+            for _, pid in ipairs(phub.process.list()) do pids[#pids + 1] = pid ~= phub.process.self() and pid or nil end
+            return pids
+          end)
+        end
         run(function(start)
           package.loaded.work.owner = phub.process.spawn(function()
             phub.process.receive()
@@ -163,13 +170,7 @@ for _, way in ipairs {
         run(function() phub.process.send(package.loaded.work.owner, "start") end)
         cluster:sleep(100)
         for _, node in ipairs(cluster) do
-          for _, pid in ipairs(node:run(function()
-            local pids = {}
-            for _, pid in ipairs(phub.process.list()) do
-              if not old[tostring(pid)] and pid ~= phub.process.self() then table.insert(pids, pid) end
-            end
-            return pids
-          end)) do table.insert(new, pid) end
+          for _, pid in ipairs(list(node)) do new[#new + 1] = not old[tostring(pid)] and pid or nil end
         end
         assert.equal(way.node == 1 and 1 or 3, #new)
         run(function() phub.process.kill(new[victim], "kill") end)
@@ -276,7 +277,8 @@ describe("node.async", function()
       local dropped = phub.node.async(other, "work", "hang")
       dropped:await(100)
       local slow = phub.future.async(function()
-        local first, second = phub.node.async(other, "work", "decline", 1000), phub.node.async(other, "work", "decline", 2000)
+        local first = phub.node.async(other, "work", "decline", 1000)
+        local second = phub.node.async(other, "work", "decline", 2000)
         return { select(2, first:await()), (select(2, second:await())) }
       end)
       phub.process.sleep(100)
@@ -323,7 +325,7 @@ end)
 describe("future.async in a child", function()
   local function application()
     local Clerk = phub.actor("clerk", { sleep_after = 1000, history = 100, state = { notes = 0 } })
-    function Clerk:begin(ms)
+    function Clerk.begin(_, ms)
       phub.future.async(function()
         phub.process.sleep(ms)
         assert(Clerk("archive", { key = "note" }):note())
@@ -333,6 +335,12 @@ describe("future.async in a child", function()
       self.notes = self.notes + 1
       return true
     end
+    function Clerk.ask(_, other, patience)
+      local own = phub.actor.name()
+      local options = { key = "ask", timeout = math.huge }
+      return phub.future.async(function() return Clerk(other, options):ask_back(own) end):await(patience) or "no answer"
+    end
+    function Clerk.ask_back(_, other) return Clerk(other):note() and "noted" or "circular" end
     package.loaded.clerks = Clerk
     phub.actor.start()
 
@@ -343,7 +351,8 @@ describe("future.async in a child", function()
     end
     function site.handle_call() return (phub.call("grid", "a", "limits", math.huge)) end
     package.loaded.site = site
-    local specs = { { id = "a", start = { "site", "start" }, shutdown = 10 }, { id = "b", start = { "site", "start" }, shutdown = 10 } }
+    local specs = {}
+    for i, id in ipairs { "a", "b" } do specs[i] = { id = id, start = { "site", "start" }, shutdown = 10 } end
     assert(phub.start_link { hub_id = "grid", child_specs = specs })
   end
 
@@ -353,6 +362,14 @@ describe("future.async in a child", function()
     cluster:sleep(40000)
     assert.matches("clerk:ann", phub.json.encode(cluster:history "clerk:archive"))
     assert.matches("is asleep", (select(2, command(cluster[1], { "why", "clerk:ann" }))))
+  end)
+
+  it("is part of a deadlock of actors, unless the await has a timeout", function()
+    local cluster <close> = testing.cluster { nodes = 1, setup = application }
+    assert.equal("circular", cluster[1]:run(function() return package.loaded.clerks "ann":ask "bob" end))
+    assert.equal("no answer", cluster[1]:run(function() return package.loaded.clerks "cat":ask("dan", 3000) end))
+    cluster:sleep(1000)
+    assert.equal(1, #cluster:history "clerk:cat")
   end)
 
   it("is followed by the log, `phub why` and `phub inspect`", function()
@@ -366,6 +383,7 @@ describe("future.async in a child", function()
     local _, text = run(cluster[1], { "inspect", "a" })
     local worker = assert(text:match("waits " .. WAIT), text)
     assert.matches("functions[^\n]*\n  " .. worker:gsub("%p", "%%%0"), text)
-    assert.matches("was started by <.-> %(a%), with future.async at", (select(2, run(cluster[1], { "inspect", worker }))))
+    _, text = run(cluster[1], { "inspect", worker })
+    assert.matches("was started by <.-> %(a%), with future.async at", text)
   end)
 end)

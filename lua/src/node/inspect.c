@@ -282,7 +282,8 @@ static const lph_task *waiting_task(lph_ctx *ctx, ph_pid pid) {
   return t && t->state == LPH_WAITING ? t : NULL;
 }
 
-/* awaited_worker(pid) -> the first living worker that the process awaits, and for how many ms */
+/* awaited_worker(pid) -> the first living worker that the process awaits, for how many ms, and
+ * whether the wait has neither a timeout nor an alternative */
 static int awaited_worker(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   const lph_task *t = waiting_task(ctx, lph_check_pid(L, 1));
@@ -291,7 +292,8 @@ static int awaited_worker(lua_State *L) {
     if (!ph_proc_find(ctx->sys, awaited.workers[i])) continue;
     lph_push_pid(L, awaited.workers[i]);
     lua_pushinteger(L, t->since ? (lua_Integer)((ph_now(ctx->env) - t->since) / PH_MS(1)) : 0);
-    return 2;
+    lua_pushboolean(L, !awaited.is_any && !ph_timer_armed(&t->w.timer));
+    return 3;
   }
   return 0;
 }

@@ -13,8 +13,10 @@ local deadlock = {}
 ---@field child string
 ---@field call string  the message id
 ---@field is_behind_casts? boolean
+---@field is_of_function? true  the call of an awaited future.async. It has no message id, and never gives way
 
 local ASK_MS = 2000
+local MAX_NESTING = 8 -- functions may await each other in a cycle
 local CIRCULAR = "these children wait for each other's replies: %s; use a cast in one direction"
 local BEHIND_CASTS = "these children wait for each other's replies: %s. The call to %s also waits for earlier casts " ..
   "to that child: remove one of the calls"
@@ -31,6 +33,20 @@ local function wait_of(self, item)
   local child = values.id_of(message.to)
   local queue = self.queues[values.address(message.hub, child)]
   return { hub = message.hub, child = child, call = message.id, is_behind_casts = queue and queue[queue.first] ~= item }
+end
+
+---@param pid phub.pid  of an instance
+---@return phub.once.wait?
+local function wait_of_function(pid)
+  for _ = 1, MAX_NESTING do
+    local worker, _, is_unconditional = core.awaited_worker(pid)
+    if not is_unconditional then return nil end
+    local call = core.pending_call(worker)
+    if call then
+      return call.child and { hub = call.hub, child = call.child, call = core.text(worker), is_of_function = true }
+    end
+    pid = worker
+  end
 end
 
 ---@class phub.once.probe_hints
@@ -77,7 +93,8 @@ function deadlock.probe(self, id, hints)
   local item = run and run.waits_for
   if item and hints and hints.toward then item = open_call_toward(self, hints.toward) or item end
   return { begun = has_begun(self, id), answered = receipt ~= nil and receipt.outcome ~= nil,
-    waits = item and wait_of(self, item), has_more = run and run.open_calls ~= nil, caller = caller_of(run),
+    waits = item and wait_of(self, item) or run and wait_of_function(self.pid),
+    has_more = run and run.open_calls ~= nil, caller = caller_of(run),
     paused_for = hints and hints.sender and awaited_queue(self, hints.sender) }
 end
 
@@ -146,7 +163,8 @@ local function choose(cycle)
   local chosen
   for _, status in ipairs(cycle) do
     if status.answered then return status.wait.call end
-    if not status.begun and (not chosen or status.wait.call > chosen) then chosen = status.wait.call end
+    local may_give_way = not (status.begun or status.wait.is_of_function)
+    if may_give_way and (not chosen or status.wait.call > chosen) then chosen = status.wait.call end
   end
   return chosen
 end
