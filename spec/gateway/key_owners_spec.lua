@@ -92,9 +92,11 @@ describe("a route's idempotency key", function()
   end)
 
   it("cannot repeat a call of a user or a backend from a spawned process", function()
-    for ticket, case in ipairs { { "ann", "user:3:ann:k" }, { "backend", "backend:k" } } do
+    for i, case in ipairs { { "ann", "user:3:ann:k" }, { "backend", "backend:k" } } do
+      local ticket = 2 * i - 1
       assert.equal(ticket, take(case[1], "k", "/tickets/a/take"))
-      assert.equal("key_reused", take("bob", nil, "/take/async?key=" .. case[2]))
+      assert.equal("key_reused", take("bob", nil, "/take/spawned?key=" .. case[2]))
+      assert.equal(ticket + 1, take("bob", nil, "/take/async?key=" .. case[2])) -- as the handler's own call
       assert.equal(ticket, take(case[1], "k", "/tickets/a/take"))
     end
   end)

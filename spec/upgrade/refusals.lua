@@ -1,4 +1,4 @@
--- Callers on a node of the previous release get the refusals of this one, and node.async runs on such a node.
+-- Callers on a node of the previous release get the refusals of this one, and node.async works in both directions.
 -- `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/refusals.lua OTHER_TREE
@@ -73,5 +73,7 @@ assert(old:eval "return package.loaded.teller.runs" == 0, "a stored refusal was 
 
 local result = new:eval_within(WAIT_MS, "return phub.node.async(..., 'teller', 'init'):await()", old.name)
 assert(type(result) == "table", "node.async has failed")
+result = old:eval_within(WAIT_MS, "return phub.node.async(..., 'teller', 'init'):await()", new.name)
+assert(type(result) == "table", "node.async from the previous release has failed")
 c:stop()
 print("ok", "callers of the previous release get refusals, also from stored keys")
