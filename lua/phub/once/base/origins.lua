@@ -57,12 +57,12 @@ function origins.of_message()
   return self and self.run and self.run.message.origin
 end
 
--- The function of a future.async sends its messages as its caller does. `answers` belong to the callback's own messages.
+-- The function of a future.async sends its messages as its caller does. An origin's other fields are for one message.
 async.set_inheritance(function(caller)
   local context = contexts.current(caller)
   local origin = (context or core.once_is_intercepted()) and origins.current()
   if not origin then return nil end
-  if origin.answers then origin = { kind = origin.kind, name = origin.name, trace = origin.trace } end
+  origin = { kind = origin.kind, name = origin.name, trace = origin.trace }
   return { kind = "sender", origin = origin, guard = context and context.guard }
 end, contexts.enter)
 
