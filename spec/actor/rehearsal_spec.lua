@@ -39,21 +39,16 @@ describe("a rehearsal", function()
       journal()
       Wallet("bob", { cast = true }):deposit(counted())
     end, "deposit%(1%), and now is a cast to wallet:bob with deposit%(2%)" },
-    ["a local that a step sets"] = { function(self)
+    ["a function that a step leaves in a local"] = { function(self)
       local receipt
-      actor.step("charge", function() receipt = "hunter2" end)
-      self.order = { receipt = receipt }
+      actor.step("charge", function() receipt = function() return "hunter2" end end)
+      self.order = { receipt = receipt and receipt() }
     end, "self.order.receipt is missing.*sets the variable receipt" },
-    ["a local table that a step fills"] = { function(self)
-      local receipts = {}
-      actor.step("charge", function() receipts[1] = "hunter2" end)
-      self.receipts = receipts
-    end, "self.receipts%[1%] is missing.*sets the variable receipts" },
-    ["a local that points into a field that a step changes"] = { function(self)
-      local log = self.log
-      actor.step("charge", function() log[1] = true end)
-      return #log
-    end, "the result differs.*changes the field log" },
+    ["a variable of the module that a step sets"] = { function()
+      local before = token
+      actor.step("log in", function() token = "hunter2" end)
+      return before == nil
+    end, "the result differs.*sets the variable token" },
     ["an address"] = { function(self)
       journal()
       token = { token }

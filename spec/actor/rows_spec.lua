@@ -143,7 +143,7 @@ describe("rows", function()
     assert.is_true(call(c, "put", "map", 1, 10))
   end)
 
-  it("keep a step's changes to a table from get in a replay and a rehearsal, with a warning", function()
+  it("keep a step's changes to a table from get in a replay and a rehearsal", function()
     local c <close> = start({ fill = function()
       for key = 1, 3 do actor.rows "map":put(key, { due = true }) end
     end, pay = function()
@@ -165,7 +165,6 @@ describe("rows", function()
     assert.same({ { receipt = { 1 }, is_done = true }, { receipt = { 2 }, is_begun = true, is_done = true },
       { due = true, is_done = true } }, (call(c, "all")))
     assert.equal(3, select(2, c:log():gsub("charged", "")))
-    assert.equal(1, select(2, c:log():gsub("a step has changed the field %a+ of a row of map", "")))
   end)
 
   it("name the program's line and the mistake", function()

@@ -106,7 +106,7 @@ it("a value equals a packed one exactly if it packs to the same contents", funct
 end)
 
 describe("a step that changes self", function()
-  it("has its fields assigned in a replay, does not run again, and logs one warning", function()
+  it("has its fields assigned in a replay, and does not run again", function()
     local s <close> = stage.new { pay = function(self)
       self.old, self.kept, self.temporary = 1, 1, print
       actor.step("charge", function(key)
@@ -121,7 +121,6 @@ describe("a step that changes self", function()
     end }
     s:call("q", "pay")
     s:begin "pay"
-    assert.equal(2, s:count "a step has changed the field")
     s:crash()
     local state = s:state()
     assert.same({ receipt = assert(state.receipt), kept = 1, tries = 1, [7] = false, log = { "paid" } }, state)

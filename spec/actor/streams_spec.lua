@@ -49,7 +49,6 @@ describe("a stream in a method", function()
     assert.same({ { "a", 0, "wxyz" }, { "", 0, "wxyz" }, { "b\r", 0, "wxyz" } }, state.seen)
     assert.same({ 1, 3, "" }, { #keys, state.count, state.response.body })
     assert.is_true(state.took >= 200)
-    assert.equal(0, s:count "a step has changed")
   end)
 
   it("is repeated with the same key after a crash, and leaves nothing of the first attempt", function()

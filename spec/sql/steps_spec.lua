@@ -45,6 +45,15 @@ describe("steps of phub.sql", function()
     assert.same({ "echo", "insert" }, seen)
   end)
 
+  it("sets the locals of a transaction's function in a replay, also after a failure", function()
+    answers.insert = violate
+    assert.same({ "1 before" }, call [[
+      local list, stage = {}, nil
+      db:once(function() table.insert(list, 1) end, { name = "list" })
+      db:once(function(tx) stage = "before" tx:query "insert" stage = "after" end)
+      return list[1] .. " " .. stage]]) -- a rehearsal that differed would fail the test
+  end)
+
   it("fails a method that raises after a read, a failed transaction or a step that only reads", function()
     answers.insert = violate
     for _, text in ipairs { 'db:read "select"', INSERT, 'db:once(function() return nil, "no" end)',

@@ -373,6 +373,7 @@ function server.module(def)
     set_saved_state = set_saved_state,
     state_loaded = state_loaded,
     fields_of = function(instance) return instance.fields end,
+    code_of = code.of_all_types,
     attached_rows = attached_rows,
     attach_row = attach_row,
     is_default = function(instance) return not def.creators and is_default(def, instance.data) end,

@@ -64,17 +64,26 @@ end
 
 -- ---- Outcomes. The database stores them packed, so later releases have to read this form.
 
-local function raised(err) return once.pack({ error = once.portable(err), is_rolled_back = true }, "the error") end
-
-local function returned(results, is_rolled_back)
-  local reply, err = core.once_pack(results, "the transaction's results")
-  if not reply then return nil, err end
-  return core.once_pack({ reply = reply, is_rolled_back = is_rolled_back }, "the transaction's results")
+---@param work phub.sql.work
+local function with_patch(work, outcome)
+  work.step:add_patch(outcome, work.driver.settings.max_size)
+  return outcome
 end
 
-local function failed(err)
-  if err.code == "invalid_argument" then return raised(err) end
-  return (returned(table.pack(nil, err), true))
+local function raised(work, err)
+  return once.pack(with_patch(work, { error = once.portable(err), is_rolled_back = true }), "the error")
+end
+
+local function returned(work, results, is_rolled_back)
+  local reply, err = core.once_pack(results, "the transaction's results")
+  if not reply then return nil, err end
+  local outcome = with_patch(work, { reply = reply, is_rolled_back = is_rolled_back })
+  return core.once_pack(outcome, "the transaction's results")
+end
+
+local function failed(work, err)
+  if err.code == "invalid_argument" then return raised(work, err) end
+  return (returned(work, table.pack(nil, err), true))
 end
 
 --- What an erasure stores instead of an outcome. The transaction may have written, so this must not read as rolled back.
@@ -94,18 +103,18 @@ local function call_function(work, session)
   tx.session = nil
   if tx.error then return nil, tx.error end
   if not results[1] then
-    work.failure = raised(results[2])
+    work.failure = raised(work, results[2])
     return nil
   end
   results = results.n == 1 and table.pack(true) or table.pack(table.unpack(results, 2, results.n))
   local is_refusal = results[1] == nil and results[2] ~= nil
-  local outcome, err = returned(results, is_refusal or nil)
+  local outcome, err = returned(work, results, is_refusal or nil)
   local max_size = work.driver.settings.max_size
   if outcome and #outcome > max_size then
     return nil, core.error("too_large", ("the function's results exceed max_size of %d bytes"):format(max_size))
   end
   if outcome and not is_refusal then return outcome end
-  work.failure = outcome or raised(err)
+  work.failure = outcome or raised(work, err)
 end
 
 -- An outcome that was found is committed again, because its first commit may not have reached a synchronous standby.
@@ -124,10 +133,10 @@ local function complete(work, session, claim)
   ---@cast err -nil
   if IS_LOST[err.code] and not claim.outcome then work.losses = work.losses + 1 end
   if not is_transient(err) then
-    work.failure = failed(err)
+    work.failure = failed(work, err)
   elseif work.losses >= MAX_LOSSES then
     local cut_off = core.error(err.code, CUT_OFF:format(work.losses, err.message))
-    work.failure = failed(has_idled and core.error("timeout", STALLED) or cut_off)
+    work.failure = failed(work, has_idled and core.error("timeout", STALLED) or cut_off)
   end
   return nil, err
 end
@@ -157,12 +166,12 @@ end
 local function attempt(work)
   local session <close> = work.driver:session(function(cause) pause(work, 0, cause) end)
   local err = connect(work, session)
-  if err then return work.progress == "unsent" and failed(err) or nil, err end
+  if err then return work.progress == "unsent" and failed(work, err) or nil, err end
   if work.progress == "unsent" then work.progress = "uncommitted" end
   local claim, problem = session:claim(work.step, work.isolation)
   if problem then
     local must_wait = work.progress == "in_doubt" or is_transient(problem) or IS_LOCK_TIMEOUT[problem.sqlstate]
-    return not must_wait and failed(problem) or nil, problem
+    return not must_wait and failed(work, problem) or nil, problem
   end
   if assert(claim).is_expired then error(EXPIRED:format(work.step.name), 0) end
   return complete(work, session, claim)

@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local once = require "phub.once"
 local program = require "phub.internal.program"
+local registry = require "phub.actor.base.registry"
 local sources = require "phub.internal.sources"
 
 local code = {}
@@ -19,6 +20,14 @@ function code.functions_of(def)
     end
   end
   return set
+end
+
+--- The methods, tasks and other members of all types.
+---@return table[]
+function code.of_all_types()
+  local groups = {}
+  for _, def in ipairs(registry.all()) do table.insert(groups, { def.methods, def.members, def.tasks }) end
+  return groups
 end
 
 --- A digest of the type's source files. A file that was not read at the declaration may have been replaced since, so the

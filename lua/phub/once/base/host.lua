@@ -123,6 +123,10 @@ DEFAULT.fields_of = function(state, module)
   if is_saved_as_it_is and type(state) == "table" then return state end
 end
 
+--- A table from which all of the program's code for this module can be reached.
+---@type fun(module: table): table
+DEFAULT.code_of = function(module) return module end
+
 --- The rows that a step may change, by collection and key.
 ---@type fun(state: any): table<string, table>?
 DEFAULT.attached_rows = nothing

@@ -9,9 +9,13 @@ local dry = require "phub.once.base.dry"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local outbox = require "phub.once.delivery.outbox"
+local patches = require "phub.once.replay.patches"
 local rehearsal = require "phub.once.replay.rehearsal"
+local release = require "phub.internal.release"
 local retries = require "phub.once.replay.retries"
+local rules = require "phub.once.replay.rules"
 local shutdown = require "phub.once.base.shutdown"
+local snapshots = require "phub.once.replay.snapshots"
 local values = require "phub.once.base.values"
 local wrapped = require "phub.internal.wrapped"
 
@@ -267,16 +271,21 @@ local function take_reading(self, run, entry, fn)
   return entry.outcome
 end
 
+---@return fun(outcome: phub.once.outcome): phub.error?  for after the step
+local function watch(self, run, fn)
+  if rules.of(self, run) < release.V0_10 then return changes.watch(self) end
+  local snapshot = snapshots.take(self, fn)
+  return function(outcome) return patches.record(self, snapshot, outcome) end
+end
+
 -- Runs a function of the program, which may change the state, unlike those of readings, queries and requests.
 local function run_own_step(self, run, fn, key)
-  local note_changes = changes.watch(self, fn)
-  local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(run, fn)
+  local note_changes = watch(self, run, fn)
+  local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(self, run, fn)
   local outcome, has_failed = run_step(run, fn, key)
-  note_changes(outcome)
   outcome.caught = outcome.reply and caught.texts_in(outcome.reply)
-  local has_changes = outcome.changes or outcome.row_changes
-  if note_variables then note_variables(not has_changes) end
-  local err = has_changes and select(2, core.once_pack(outcome, "the step's results and fields"))
+  local err = note_changes(outcome)
+  if note_variables then note_variables() end
   if err then return { error = err }, true end
   return outcome, has_failed
 end
@@ -357,7 +366,8 @@ end
 actions.take_step = take_step
 
 -- What the function of a recorded step has done beside returning its results.
-local function repeat_step(self, outcome)
+local function repeat_step(self, fn, outcome)
+  if outcome.patch then patches.apply(self, fn, outcome.patch) end
   changes.assign(self, outcome)
   for _, text in ipairs(outcome.caught or {}) do caught.add(text) end
 end
@@ -389,7 +399,7 @@ function actions.step(self, run, name, fn, request, options)
   end
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
-  if entry.outcome then repeat_step(self, entry.outcome) end
+  if entry.outcome then repeat_step(self, fn, entry.outcome) end
   local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
     take_step(self, run, number, fn, new, options)
   if outcome.is_interrupted then run.interruption = nil end -- a run is interrupted once

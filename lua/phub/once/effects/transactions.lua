@@ -8,8 +8,12 @@ local contexts = require "phub.once.base.context"
 local core = require "phub.core"
 local divergence = require "phub.once.replay.divergence"
 local journal = require "phub.once.replay.journal"
+local patches = require "phub.once.replay.patches"
 local program = require "phub.internal.program"
 local rehearsal = require "phub.once.replay.rehearsal"
+local release = require "phub.internal.release"
+local rules = require "phub.once.replay.rules"
+local snapshots = require "phub.once.replay.snapshots"
 local transaction_ids = require "phub.once.effects.transaction_ids"
 local values = require "phub.once.base.values"
 
@@ -22,6 +26,7 @@ local transactions = {}
 ---@field is_new boolean  no earlier attempt at the callback has made the entry
 ---@field package instance phub.once.instance
 ---@field package run phub.once.run
+---@field package snapshot? phub.once.snapshot  from before the first call of the function
 local Step = {}
 Step.__index = Step
 
@@ -34,13 +39,23 @@ local CHANGED = "%s: the function of a transaction has changed %s, but may run r
 ---@return boolean, any ...
 function Step:call(fn, argument)
   local undo = changes.guard(self.instance)
-  local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(self.run, fn)
+  local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(self.instance, self.run, fn)
+  local has_patch = rules.of(self.instance, self.run) >= release.V0_10
+  self.snapshot = self.snapshot or has_patch and snapshots.take(self.instance, fn) or nil
   local _ <close> = contexts.enter { kind = "transaction", subject = self }
   local results = table.pack(pcall(fn, argument))
   local field = undo()
   if field then return false, CHANGED:format(program.place_of(fn), field) end
-  if note_variables then note_variables(true) end
+  if note_variables then note_variables() end
   return table.unpack(results, 1, results.n)
+end
+
+--- Gives the outcome what the function has changed in the callback's variables, if that fits. The database has to
+--- store it, since the journal may never get the outcome from this attempt.
+---@param outcome phub.once.outcome
+---@param most_bytes integer
+function Step:add_patch(outcome, most_bytes)
+  if self.snapshot then patches.record(self.instance, self.snapshot, outcome, most_bytes) end
 end
 
 --- Waits between two attempts, without holding up a stop or a move.
@@ -55,6 +70,7 @@ end
 function Step:warn(text) self.instance:log("warn", text) end
 
 -- A callback that caught the error of an unknown outcome could report a failure, so that error stays.
+---@return boolean  true if the function has run
 local function settle_entry(self, run, number, settle, is_new)
   local entry = actions.begin_step(self, run, number)
   local step = { id = entry.id, name = entry.name, began = entry.began, is_new = is_new, instance = self, run = run }
@@ -68,6 +84,7 @@ local function settle_entry(self, run, number, settle, is_new)
     error(run.divergence, 0)
   end
   if outcome.is_rolled_back then actions.commit_journal(self, run) end -- the database may not know of the failure
+  return step.snapshot ~= nil
 end
 
 local function offer(new)
@@ -111,7 +128,8 @@ function transactions.make(name, fn, settle)
     new.lua = _VERSION
   end
   local _, entry, number = offer(new)
-  if not entry.outcome then settle_entry(self, run, number, settle, entry == new) end
+  local has_run = not entry.outcome and settle_entry(self, run, number, settle, entry == new)
+  if entry.outcome.patch and not has_run then patches.apply(self, fn, entry.outcome.patch) end
   local may_be_repeated = not (entry.outcome.is_rolled_back or run.rehearses)
   if may_be_repeated and is_edited(entry, new) then run.edited_transaction = entry end
   return actions.results_of(entry.outcome)

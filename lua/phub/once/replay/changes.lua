@@ -1,7 +1,6 @@
--- The top-level fields that a step's function changes, in the state and in the rows that the method has got. A replay
--- skips the function, so the new values are recorded with the step's results, and the replay assigns them.
+-- The top-level fields that a step's function changes, in the state and in the rows that the method has got, by value.
+-- Runs with the rules of 0.9.0 record these instead of a patch (patches.lua), and an SQL transaction must change none.
 local core = require "phub.core"
-local program = require "phub.internal.program"
 
 local changes = {}
 
@@ -9,9 +8,6 @@ local next = core.unordered_next
 
 ---@alias phub.once.changes table<any, string>  packed values by key; a removed field has a packed nil
 ---@alias phub.once.row_changes { collection: string, key: integer|string, fields: phub.once.changes }[]
-
-local WARNING = "a step has changed %s. A replay skips the step and assigns the field, so a " ..
-  "local that points into the field keeps the old contents: return the value, and assign it after the step"
 
 local function fields_of(self) return self.host.fields_of(self.state, self.module) end
 
@@ -66,15 +62,15 @@ end
 
 --- Takes a snapshot, and returns a function that notes the changes since then in the step's outcome.
 ---@param self phub.once.instance
----@param fn function  of the step
----@return fun(outcome: phub.once.outcome)
-function changes.watch(self, fn)
+---@return fun(outcome: phub.once.outcome): phub.error?  the error says that the outcome is too large then
+function changes.watch(self)
   local fields = fields_of(self) or {}
   local before, changed_rows = snapshot(fields), watch_rows(self)
   return function(outcome)
     outcome.changes, outcome.row_changes = difference(before, fields), changed_rows()
-    local field = changes.describe(outcome)
-    if field then program.warn_once(program.place_of(fn), WARNING, field) end
+    if outcome.changes or outcome.row_changes then
+      return (select(2, core.once_pack(outcome, "the step's results and fields")))
+    end
   end
 end
 
@@ -100,15 +96,6 @@ function changes.guard(self)
     end
     return text
   end
-end
-
---- One of the fields that a step has changed, in words. nil if there is none.
----@param outcome phub.once.outcome
----@return string?
-function changes.describe(outcome)
-  if outcome.changes then return ("the field %s of the state"):format(core.describe_key((next(outcome.changes)))) end
-  local row = outcome.row_changes and outcome.row_changes[1]
-  return row and ("the field %s of a row of %s"):format(core.describe_key((next(row.fields))), row.collection)
 end
 
 --- Repeats the changes of a recorded step.

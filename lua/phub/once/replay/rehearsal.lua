@@ -3,10 +3,10 @@
 -- The second run starts from the saved state, and gets the entries of the first with their outcomes, failures included.
 -- So nothing leaves it, and no step's function runs. Its sleeps and timers are muted in intercept.lua, its casts and sends
 -- are dropped with the run, and the commit uses only the first run's results.
-local changes = require "phub.once.replay.changes"
 local core = require "phub.core"
 local entries = require "phub.once.replay.entries"
 local errors = require "phub.internal.error"
+local module_values = require "phub.once.replay.module_values"
 local program = require "phub.internal.program"
 local runs = require "phub.once.base.run"
 
@@ -18,9 +18,8 @@ local report
 local DIFFERS = "%s: a replay of %s %s would differ from its first run: %s. Likely cause: %s"
 local CAUSES = {
   address = "an address, as from tostring of a table, which differs in each run",
-  variable = "a step sets the variable %s, but a replay skips the step. Return the value from the step",
-  field = "a step changes %s, and a local that points into that field is stale in a replay. Return the " ..
-    "value from the step",
+  variable = "a step sets the variable %s, which a replay cannot repeat for a variable of the module, or for a " ..
+    "value that cannot be saved. Return plain data from the step",
   other = "a variable of the module, such as a cache or a counter, or something else that is read outside a step. " ..
     "Keep the value in self, or use it only inside actor.step",
 }
@@ -50,21 +49,21 @@ end
 
 -- ---- Causes
 
---- Notes which of the variables that a step's function shares with other code it sets.
+--- Notes a variable that the function of a step sets, and that a replay leaves as it was.
+---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param fn function
----@return fun(counts_contents: boolean)  for after the step. The argument says whether a change inside a table counts
-function rehearsal.watch_variables(run, fn)
-  local before, contents = {}, {}
-  for i = 1, debug.getinfo(fn, "u").nups do
-    before[i] = select(2, debug.getupvalue(fn, i))
-    contents[i] = type(before[i]) == "table" and core.once_pack(before[i], "variable")
-  end
-  return function(counts_contents)
+---@return fun()  for after the step
+function rehearsal.watch_variables(self, run, fn)
+  local before = {}
+  for i = 1, debug.getinfo(fn, "u").nups do before[i] = select(2, debug.getupvalue(fn, i)) end
+  return function()
     for i = 1, debug.getinfo(fn, "u").nups do
       local name, value = debug.getupvalue(fn, i)
-      local is_changed = counts_contents and contents[i] and not core.equals_packed(value, contents[i])
-      if is_changed or not rawequal(value, before[i]) and value == value then run.set_in_step = name end
+      if not rawequal(value, before[i]) and value == value then
+        local is_of_module = module_values.current(self).variables[debug.upvalueid(fn, i)]
+        if is_of_module or not core.once_pack(value, "variable") then run.set_in_step = name end
+      end
     end
   end
 end
@@ -74,10 +73,6 @@ local function has_address(packed) return type(packed) == "string" and packed:fi
 local function likely_cause(first, evidence)
   if has_address(evidence) then return CAUSES.address end
   if first.set_in_step then return CAUSES.variable:format(first.set_in_step) end
-  for _, entry in ipairs(first.entries) do
-    local field = entry.outcome and changes.describe(entry.outcome)
-    if field then return CAUSES.field:format(field) end
-  end
   return CAUSES.other
 end
 
