@@ -227,7 +227,7 @@ function async.start(name, fn, ...)
     attach(job, caller, scopes[caller])
     of_worker[worker] = job
     future.job = job
-    local scope = job.owner.scope
+    local scope = owners[caller].scope
     if scope then
       scopes[worker] = scope
       scope:add(job)
