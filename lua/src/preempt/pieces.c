@@ -1,17 +1,23 @@
 #include "preempt/pieces.h"
 
+#include <string.h>
+
 #include "preempt/preempt.h"
 
 /* Pieces are cheap to interrupt, so they give way after this fraction of a time slice. */
 enum { SLICE_PARTS = 16 };
 
-static const char pause_key = 0;
+static const char pause_key = 0, pause_source[] = "=phub";
+
+bool lph_is_pause(const lua_Debug *ar) {
+  return strcmp(ar->source, pause_source) == 0;
+}
 
 void lph_push_pause(lua_State *L) {
   luaL_checkstack(L, 3, NULL);
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &pause_key) == LUA_TFUNCTION) return;
   lua_pop(L, 1);
-  if (luaL_loadbufferx(L, "", 0, "=phub", "t") != LUA_OK) lua_error(L);
+  if (luaL_loadbufferx(L, "", 0, pause_source, "t") != LUA_OK) lua_error(L);
   lua_pushvalue(L, -1);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &pause_key);
 }

@@ -25,6 +25,8 @@ typedef struct lph_pieces {
 
 /* An empty function of Lua: the hook of preemption strikes in it when it is armed. [-0, +1] */
 void lph_push_pause(lua_State *L);
+/* True for a frame of that function, which is a switch point. `ar` has the fields of "S". */
+bool lph_is_pause(const lua_Debug *ar);
 /* Does all pieces; its result must be the calling function's own. When the process is killed in
  * between, the function does not go on: its stack has to hold what frees the rest. */
 int lph_in_pieces(lua_State *L, lph_pieces *p);

@@ -7,9 +7,13 @@
  *
  * The hook. The handler of the signal arms a count hook on the innermost level's coroutine, and
  * nothing else: from there on all happens inside that hook, between two instructions of Lua. It
- * gives way if somebody waits and every level up to the base can yield. Each level then yields in
- * turn (coroutine.c), and on its next turn the task resumes its way back in. No hook is armed
- * normally, and none stays armed past the resume of its coroutine.
+ * gives way at the next switch point if somebody waits and every level up to the base can yield.
+ * Each level then yields in turn (coroutine.c), and on its next turn the task resumes its way back
+ * in. No hook is armed normally, and none stays armed past the resume of its coroutine.
+ *
+ * The search. Until a switch point (switch_point.h), each instruction of the program is hooked. In
+ * code that cannot give way only calls and returns are, to notice where that code ends. The search
+ * passes into the coroutines that the task resumes, and back.
  *
  * Stretches. Where Lua cannot yield (below a sort, a gsub, a metamethod called by C) a task gets
  * unyieldable_timeout of CPU time, then an error. What is looked at now and then is always below
@@ -35,21 +39,25 @@
 #include <string.h>
 
 #include "net/tcp/loop.h"
+#include "preempt/pieces.h"
 #include "preempt/preempt.h"
 #include "preempt/sampler.h"
+#include "preempt/switch_point.h"
 #include "preempt/work.h"
 
-enum { DEFAULT_TIMEOUT_MS = 4000, WATCH_MS = 500, RELENTLESS = 3, PATIENT = 256 };
+enum { DEFAULT_TIMEOUT_MS = 4000, WATCH_MS = 500, RELENTLESS = 3 };
 enum { STRETCH = 100000, INSTRUCTION_NS = 10 };
-
-/* lph_level.called after a call: the counts until its second instruction */
-enum { CALLED = 2 };
 
 /* ---- Hooks of a level -------------------------------------------------------------------------
  */
 
 static bool is_set(const lph_level *v) {
-  return v->counts || v->watched;
+  return v->counts || v->watched || v->searches;
+}
+
+/* The events that phub hooks besides counts. */
+static int events_of(const lph_level *v) {
+  return (v->watched ? LUA_MASKRET : 0) | (v->searches ? LUA_MASKCALL | LUA_MASKRET : 0);
 }
 
 static const lph_userhook *user_of(const lph_level *v) {
@@ -70,10 +78,10 @@ static void let_in(lph_ctx *ctx) {
   ctx->arming = false;
 }
 
-/* Sets what v->counts and v->watched say. The handler keeps out meanwhile. */
+/* Sets what v->counts and events_of say. The handler keeps out meanwhile. */
 static void set_hook(lph_ctx *ctx, lph_level *v) {
   const lph_userhook *u = &v->user;
-  int mask = (v->counts ? LUA_MASKCOUNT : 0) | (v->watched ? LUA_MASKRET : 0);
+  int mask = (v->counts ? LUA_MASKCOUNT : 0) | events_of(v);
   if (v == ctx->level) ph_slice_armed(ctx->loop, v->counts != 0);
   if (v->counted) return;
   if (mask)
@@ -88,8 +96,7 @@ static void keep_user(lph_level *v) {
   if (is_set(v) && ours) return;
   if (!ours) v->counted = NULL; /* C has set another hook */
   v->counts = 0;
-  v->watched = false;
-  v->called = CALLED;
+  v->watched = v->searches = false;
   if (v->counted) return;
   v->user.fn = lua_gethook(v->L);
   v->user.mask = lua_gethookmask(v->L);
@@ -113,10 +120,22 @@ static void watch(lph_ctx *ctx, lph_level *v) {
   let_in(ctx);
 }
 
+/* Searches for a switch point. With a count of 1, it sees each instruction. */
+static void search(lph_ctx *ctx, lph_level *v, int count) {
+  keep_out(ctx);
+  keep_user(v);
+  v->searches = true;
+  v->counts = count;
+  lph_search_lose_track(v);
+  set_hook(ctx, v);
+  let_in(ctx);
+}
+
 static void disarm_to(lph_ctx *ctx, lph_level *v, int counts, bool watches) {
   if (lua_gethook(v->L) != lph_on_hook) return; /* it was not armed, or the user has set another */
   keep_out(ctx);
   v->counts = counts;
+  v->searches = false;
   if (!watches) v->watched = false;
   set_hook(ctx, v);
   let_in(ctx);
@@ -182,9 +201,9 @@ static void set_up(lph_ctx *ctx, lph_level *v, lua_State *L) {
   v->counted = NULL;
   v->waits = NULL;
   v->manner = LPH_NOT_RESUMED;
-  v->called = CALLED;
-  v->counts = v->waited = 0;
-  v->fixed = v->watched = false;
+  v->stopped_in = NULL;
+  v->counts = 0;
+  v->fixed = v->watched = v->searches = false;
   v->raises = 0;
   if (lua_gethook(L) != lph_on_hook) return;
   v->counted = lph_hook_counted(ctx, L);
@@ -195,7 +214,10 @@ static void set_up(lph_ctx *ctx, lph_level *v, lua_State *L) {
  * it has told already. So the next one is phub's: it is armed for the innermost coroutine of those
  * that go on. */
 static void take_mark(lph_ctx *ctx, lph_level *v) {
-  if (ctx->marked && --ctx->marked == 0) arm(ctx, v, 1);
+  lua_Debug ar;
+  if (!ctx->marked || --ctx->marked) return;
+  arm(ctx, v, 1);
+  if (lua_getstack(v->L, 0, &ar)) v->stopped_in = ar.i_ci;
 }
 
 static void push(lph_ctx *ctx, lph_level *v) {
@@ -221,8 +243,14 @@ void lph_level_enter(lph_ctx *ctx, lph_level *v, lua_State *L, lua_State *from) 
   arm_always(ctx, v);
 }
 
+void lph_level_inherit_search(lph_ctx *ctx, lph_level *v) {
+  if (v->base && v->up->searches) search(ctx, v, 1);
+}
+
 bool lph_level_leave(lph_ctx *ctx, lph_level *v) {
+  bool searches = v->searches;
   pop(ctx, v);
+  if (searches && !v->up->searches) search(ctx, v->up, 1);
   if (v->base && v->base->raises >= RELENTLESS) arm(ctx, v->up, 1);
   if (v->waits) return true;
   if (!ctx->gives_way) return false;
@@ -393,14 +421,44 @@ static bool own_code(lph_ctx *ctx, lua_State *L, lua_Debug *ar) {
   return is_found;
 }
 
-/* Counts that meet, sooner or later, each part of a loop that is phub's in the most. */
-static int patience(lph_level *v) {
-  if (v->waited < PATIENT) {
-    v->waited++;
-    return 1;
-  }
-  v->waited++;
-  return 64 + v->waited * 29 % 64;
+/* The hook sees each instruction. Where the user has a count, that begins with the next step. */
+static bool is_stepping(const lph_level *v) {
+  return v->searches && v->counts == 1 && (!v->counted || v->counted->step == 1);
+}
+
+/* The search passes over code that cannot give way. */
+static void pass_over(lph_ctx *ctx, lph_level *v) {
+  search(ctx, v, always_armed(ctx, v));
+}
+
+/* At a call or return in such code. True if the program's own code runs next, and can give way. */
+static bool returns_to_program(lph_ctx *ctx, lph_level *v, int event) {
+  lua_Debug next;
+  if (!lph_may_stop(ctx, v) || !lua_getstack(v->L, event == LUA_HOOKRET, &next)) return false;
+  return !own_code(ctx, v->L, &next) && next.what[0] != 'C';
+}
+
+static void follow_search(lph_ctx *ctx, lph_level *v, lua_Debug *ar) {
+  bool changes_function = ar->event != LUA_HOOKCOUNT && ar->event != LUA_HOOKLINE;
+  if (v->counts != 1 && changes_function && returns_to_program(ctx, v, ar->event))
+    search(ctx, v, 1);
+  if (is_stepping(v))
+    lph_search_follow(ctx, v, ar);
+  else
+    lph_search_lose_track(v);
+}
+
+static bool is_awaited(const lph_ctx *ctx) {
+  return ctx->loses || ctx->blocks || ctx->simulated || ph_rt_wanted(ctx->rt);
+}
+
+/* Lua can yield, and the time slice is over. True if the task gives way at this instruction. */
+static bool is_at_switch_point(lph_ctx *ctx, lph_level *v, lua_Debug *ar) {
+  if (!v->searches) lph_search_begin(ctx, v);
+  if (!v->searches || v->counts != 1) search(ctx, v, 1);
+  if (!own_code(ctx, v->L, ar)) return v->search.is_found || lph_is_pause(ar);
+  if (!v->counted) pass_over(ctx, v); /* a count of the user's could not be shortened at a return */
+  return false;
 }
 
 static void struck(lph_ctx *ctx, lua_State *L, lph_level *v, lua_Debug *ar) {
@@ -415,20 +473,17 @@ static void struck(lph_ctx *ctx, lua_State *L, lph_level *v, lua_Debug *ar) {
   bool is_unwinding = !base->raises && lph_exiting(ctx);
   if (is_unwinding || !lph_may_stop(ctx, v)) {
     ctx->loses = false;
-    if (!relentless) disarm(ctx, v, true);
+    if (!relentless) v->searches ? pass_over(ctx, v) : disarm(ctx, v, true);
     if (wanted || relentless) in_stretch(ctx, L, v);
     return;
   }
   out_of_stretch(ctx, v);
-  if (own_code(ctx, L, ar)) {
-    arm(ctx, v, patience(v));
-    return;
-  }
+  bool is_needless = !v->searches && !is_awaited(ctx);
+  if (!is_needless && !is_at_switch_point(ctx, v, ar)) return;
   disarm(ctx, v, false);
-  v->waited = 0;
   ctx->wanted = 0;
   ctx->loses = false;
-  if (!loses && !ctx->blocks && !ctx->simulated && !ph_rt_wanted(ctx->rt)) {
+  if (is_needless) {
     ph_slice_renew(ctx->loop);
     return;
   }
@@ -449,13 +504,9 @@ static void ended(lph_ctx *ctx, lph_level *v) {
  *
  * Where the user hooks lines, the hook for a line comes after that for a count, even if that has
  * yielded; and what it calls would then yield too, inside the hook. Loops pass a line each time.
- * A count goes on as it stood only if it was full as well.
- *
- * Where the user hooks calls, Lua up to 5.4.6 tells of a call again when its first instruction is
- * the one that yielded. */
+ * A count goes on as it stood only if it was full as well. */
 static bool strikes_at(const lph_level *v, int event) {
   const lph_userhook *u = user_of(v);
-  if (u->mask & LUA_MASKCALL && v->called) return false;
   if (!(u->mask & LUA_MASKLINE)) return event == LUA_HOOKCOUNT;
   return event == LUA_HOOKLINE && (!v->counted || u->step == 1);
 }
@@ -485,10 +536,11 @@ static lph_userhook *told(lph_ctx *ctx, lua_State *L, lph_level *v) {
 void (*lph_on_simulated_work)(lua_State *L, uint64_t instructions);
 
 /* A simulated node has worked: that takes time, and is a reason to give way. */
-static void worked(lph_ctx *ctx, const lph_level *v) {
+static void worked(lph_ctx *ctx, lph_level *v) {
   uint64_t n = v->counted ? (uint64_t)v->counted->step : STRETCH;
   ph_world_spend(ctx->simulated->world, ctx->simulated->host, n * INSTRUCTION_NS);
   ctx->wanted = ph_slice_number(ctx->loop);
+  if (v->counted && v->counted->mask & LUA_MASKLINE) arm(ctx, v, 1); /* see strikes_at */
   if (lph_on_simulated_work) lph_on_simulated_work(v->L, n);
 }
 
@@ -496,6 +548,15 @@ static void worked(lph_ctx *ctx, const lph_level *v) {
 static bool is_due(const lph_ctx *ctx, const lph_level *v) {
   if (!v->counts) return false;
   return v->counts != always_armed(ctx, v) || ctx->wanted == ph_slice_number(ctx->loop);
+}
+
+/* Lua up to 5.4.6 reports a call again if its first instruction is the one that yielded. No switch
+ * point is itself a tail call, so a call in that frame cannot be a new one. */
+static bool is_repeated_call(lph_level *v, const lua_Debug *ar) {
+  bool is_call = ar->event == LUA_HOOKCALL || ar->event == LUA_HOOKTAILCALL;
+  bool is_repeated = is_call && ar->i_ci == v->stopped_in;
+  v->stopped_in = NULL;
+  return is_repeated;
 }
 
 void lph_on_hook(lua_State *L, lua_Debug *ar) {
@@ -507,17 +568,16 @@ void lph_on_hook(lua_State *L, lua_Debug *ar) {
     lua_sethook(L, NULL, 0, 0);
     return;
   }
+  if (v && is_repeated_call(v, ar)) return;
   tell(L, u, ar);
   if (lua_gethook(L) != lph_on_hook) return; /* the user's has set another */
   if (v && v->counts) lph_take_sample(ctx, v);
-  if (v && event == LUA_HOOKCOUNT && v->called) v->called--;
-  if (v && (event == LUA_HOOKCALL || event == LUA_HOOKTAILCALL)) v->called = CALLED;
+  if (v && v->searches) follow_search(ctx, v, ar);
   if (v && event == LUA_HOOKRET) ended(ctx, v);
   if (v && event == LUA_HOOKCOUNT && v->counts && v->counts == always_armed(ctx, v)) worked(ctx, v);
   if (v && is_due(ctx, v) && strikes_at(v, event)) struck(ctx, L, v, ar);
   u = v ? v->counted : lph_hook_counted(ctx, L);
-  if (u && event == LUA_HOOKCOUNT)
-    lph_hook_step(u, L, v ? v->counts : 0, v && v->watched ? LUA_MASKRET : 0);
+  if (u && event == LUA_HOOKCOUNT) lph_hook_step(u, L, v ? v->counts : 0, v ? events_of(v) : 0);
 }
 
 /* ---- For debug.gethook and sethook (userhook.c) ------------------------------------------------
@@ -535,8 +595,10 @@ void lph_hook_back(lph_ctx *ctx, lph_level *v) {
   let_in(ctx);
   if (!v || !is_set(v)) return;
   int counts = v->counts;
+  bool searches = v->searches;
   if (v->watched) watch(ctx, v);
   if (counts) arm(ctx, v, counts);
+  if (searches) search(ctx, v, counts);
 }
 
 /* ---- For the rest of the binding --------------------------------------------------------------

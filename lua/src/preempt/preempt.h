@@ -50,6 +50,8 @@ void lph_task_thaw(lph_task *t); /* what was stopped with it goes on, or never w
 /* Releases a preempted FOREIGN task, whose coroutine L is about to resume. */
 void lph_take_over(lph_task *t, const lua_State *L);
 void lph_level_enter(lph_ctx *ctx, lph_level *v, lua_State *L, lua_State *from);
+/* After lph_level_enter for a resume: v continues its resumer's search for a switch point. */
+void lph_level_inherit_search(lph_ctx *ctx, lph_level *v);
 /* true: it was preempted, or waits with what has resumed it (v->waits): that yields too, and
  * resumes it again */
 bool lph_level_leave(lph_ctx *ctx, lph_level *v);
@@ -70,10 +72,10 @@ void lph_on_hook(lua_State *L, lua_Debug *ar); /* phub's own hook */
 /* phub's hook makes room for the user's in L, until lph_hook_back. The level of L, or NULL. */
 lph_level *lph_hook_aside(lph_ctx *ctx, lua_State *L);
 void lph_hook_back(lph_ctx *ctx, lph_level *v);
-/* A call of process.undisturbed in L is over: it gives way now if it should have before. */
+/* A call of process.undisturbed in L is over: it gives way soon if it should have before. */
 void lph_undisturbed_over(lph_ctx *ctx, lua_State *L);
 /* After a call into Lua that could not yield. True if the time slice is over and L can give way,
- * which it then does at its next instruction. */
+ * which it then does at its next switch point. */
 bool lph_preempt_again(lph_ctx *ctx, lua_State *L);
 /* Does the program let what runs in v give way, and can it? */
 bool lph_may_stop(lph_ctx *ctx, const lph_level *v);
