@@ -11,13 +11,15 @@
 --   function M.migrate_state(saved, from_version) return migrated end
 --
 -- All but init are optional: a call or cast to a module without the callback ends the server by an
--- error, other messages are ignored. A new state of nil keeps the old one. Callbacks may wait. The
--- handover callbacks serve children that move with their state; without them the whole state is
--- handed over.
+-- error, other messages are ignored. A new state of nil keeps the old one. If init has returned a
+-- table, only a table replaces it, and `nil, reason` from handle_call refuses the call. Callbacks may
+-- wait. The handover callbacks serve children that move with their state; without them the whole
+-- state is handed over.
 require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
 local refusal = require "phub.internal.refusal"
+require "phub.internal.server_results"
 local server_state = require "phub.internal.server_state"
 require "phub.internal.wrapped"
 

@@ -162,16 +162,16 @@ for name, fields in pairs { exactly_once = {}, durable = { exactly_once = false 
 
     it("is not replaced by an error", function()
       local c <close> = once.placed(code, { a = 2 }, nil, fields)
-      assert.matches("returned an error as its new state", tostring(select(2, c:call("a", "forward"))))
-      assert.matches("returned an error as its new state", tostring(select(2, keyed(c, "forward"))))
+      assert.is_true(select(2, c:call("a", "forward")).forwarded)
+      assert.is_true(select(2, keyed(c, "forward")).forwarded)
       assert.equal("a", c:state "a".id)
     end)
 
-    it("is replaced by a string, with one warning for the module", function()
-      local c <close> = once.placed(code, { a = 2, b = 2 }, nil, fields)
-      c:call("a", "refuse")
-      c:call("b", "refuse")
-      assert.same({ "no funds", 1 }, { c:state "a", c:logged "has replaced a table by a string" })
+    it("is not replaced by the reason of a refusal", function()
+      local c <close> = once.placed(code, { a = 2 }, nil, fields)
+      assert.equal("no funds", select(2, c:call("a", "refuse")).reason)
+      assert.equal("no funds", select(2, keyed(c, "refuse")).reason)
+      assert.equal("a", c:state "a".id)
     end)
   end)
 end

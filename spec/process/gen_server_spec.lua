@@ -354,8 +354,8 @@ describe("gen_server.cast", function()
   it("may replace the state", inside(function()
     local pid = gen_server.start(module { handle_cast = function(_, m) return m end,
       handle_call = function(s) return s end })
-    gen_server.cast(pid, "new")
-    assert.equal("new", gen_server.call(pid, "x"))
+    gen_server.cast(pid, { "new" })
+    assert.same({ "new" }, gen_server.call(pid, "x"))
   end))
 end)
 

@@ -8,6 +8,7 @@ local excerpts = require "phub.inspect.excerpts"
 local hooks = require "phub.internal.taps"
 local mailboxes = require "phub.inspect.processes.mailboxes"
 local refusal = require "phub.internal.refusal"
+local server_results = require "phub.internal.server_results"
 local targets = require "phub.inspect.processes.targets"
 
 local server_taps = {}
@@ -85,11 +86,13 @@ end
 ---@return boolean
 local function is_a(metatable, value) return rawequal(debug.getmetatable(value), metatable) end
 
-function Callback:returned(first, second)
+function Callback:returned(first, second, state)
   local reply = self.line.method == "handle_call" and first
   local stopping = is_a(Stopping, first) and first or is_a(Stopping, second) and second
   if stopping then return self:finish("stopped", stopping[1] or "normal", stopping[2]) end
   if rawequal(reply, core.noreply) then return self:finish "noreply" end
+  local keeps_table = core.server_began_table() and type(state) == "table"
+  if reply == nil and second ~= nil then reply = server_results.late_refusal(keeps_table, second) end
   if refusal.is(reply) then return self:finish("refused", reply[1].reason or reply[1]) end
   if self.line.method ~= "handle_call" then return self:finish "ok" end
   return self:finish("ok", nil, reply)
@@ -116,9 +119,9 @@ end
 
 local function run_tapped(callback, ...)
   local observed <close> = begin((select(2, ...)))
-  local first, second = callback(...)
-  if observed then observed:returned(first, second) end
-  return first, second
+  local first, second, details = callback(...)
+  if observed then observed:returned(first, second, (...)) end
+  return first, second, details
 end
 
 ---@param taps phub.tail.tap[]

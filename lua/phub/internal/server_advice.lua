@@ -32,12 +32,12 @@ local TAG = "%s has returned the tag %q, which phub takes for a value. %s"
 local RESULTS = "init returns the state. handle_call returns the reply, and may add a new state. handle_cast and " ..
   "handle_info return a new state, or nothing"
 
-local REPLACES = "%%s has replaced a table by %%s as the state of %s. %%s"
-local HOW_TO_REFUSE = "The second result of handle_call is the new state, also in `return nil, err`. " ..
-  "To refuse a call, return gen_server.refusing(reason)"
+local IGNORED = "%%s has returned %s in the place of a new state. Only a table replaces the state of %s, so that " ..
+  "result is ignored"
 local MISPLACED = "%s has returned gen_server.refusing as a new state, so the server keeps its state, and nobody " ..
   "gets the error. A refusal is the first result of handle_call, or the value of gen_server.reply"
 
+local has_ignored = setmetatable({}, { __mode = "k" }) ---@type table<function, table<string, true>>  by callback
 local checked = setmetatable({}, { __mode = "k" }) ---@type table<function, true>  by `init`
 local has_dropped = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
 local has_wrong_results = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
@@ -150,6 +150,7 @@ end
 local function place_of_callback(module, callback)
   return program.place_of(program.has_function(module[callback]) and module[callback] or module.init)
 end
+server_advice.place_of_callback = place_of_callback
 
 --- A callback has returned a tag of OTP's, such as "noreply", with further values or in a table.
 ---@param module table
@@ -171,15 +172,35 @@ local function describe_server(module)
   return found and "a server of the module " .. found:gsub("%%", "%%%%") or "its server"
 end
 
---- A callback has returned a string, a boolean or an error as the new state, in place of a table.
+-- True if the function has `return true`, or `return ..., true` in handle_call. Else `true` is a tail call's result.
+---@param fn function
+---@param callback string
+---@return boolean
+local function returns_true(fn, callback)
+  local info, number = debug.getinfo(fn, "S"), 0
+  local pattern = callback == "handle_call" and "%f[%w_]return .*,%s*true%s+[^%s)},]" or "%f[%w_]return%s+true%W"
+  for line in require "phub.internal.sources".text_of(fn):gmatch "([^\n]*)\n?" do
+    number = number + 1
+    local is_inside = number >= info.linedefined and number <= info.lastlinedefined
+    if is_inside and (line:gsub("%-%-.*", "") .. " ;"):find(pattern) then return true end
+  end
+  return false
+end
+
+--- A callback has returned something that cannot replace a table. Numbers are not worth a warning: they mostly come from
+--- a tail call, such as of `gsub`.
 ---@param module table
 ---@param callback string
----@param state any
-function server_advice.replaces_state(module, callback, state)
-  if not is_first(has_wrong_results, module) then return end
-  local kind = type(state) == "table" and "an error" or "a " .. type(state)
-  local remedy = callback == "handle_call" and HOW_TO_REFUSE or RESULTS
-  program.advise(place_of_callback(module, callback), REPLACES:format(describe_server(module)), callback, kind, remedy)
+---@param result any
+function server_advice.ignores_result(module, callback, result)
+  local fn, kind = module[callback], type(result)
+  if kind ~= "string" and kind ~= "boolean" and kind ~= "table" then return end
+  local what = kind == "table" and "an error" or kind == "string" and "a string" or tostring(result)
+  has_ignored[fn] = has_ignored[fn] or {}
+  if has_ignored[fn][what] then return end
+  has_ignored[fn][what] = true
+  if result == true and not (program.has_function(fn) and returns_true(fn, callback)) then return end
+  program.advise(place_of_callback(module, callback), IGNORED:format(what, describe_server(module)), callback)
 end
 
 --- A callback has returned a refusal in the place of the new state.
@@ -251,7 +272,6 @@ end
 ---@param err string
 ---@return boolean
 local function is_cause(module, fn, state, err)
-  if state == core.noreply then return true end
   if type(state) == "table" then return IS_TAG[rawget(state, 1)] and rawlen(state) <= 3 and misses_field(fn, err) end
   return type(state) == "string" and misses_field(fn, err) or names_state(module, err)
 end
@@ -260,7 +280,6 @@ end
 ---@param state any
 ---@return string
 local function describe(state)
-  if state == core.noreply then return "gen_server.noreply" end
   if state == nil or type(state) == "boolean" then return tostring(state) end
   if IS_TAG[state] then return ("%q"):format(state) end
   if type(state) == "table" then return ("{ %q, ... }"):format(rawget(state, 1)) end

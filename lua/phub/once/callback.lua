@@ -12,11 +12,11 @@ local failure = require "phub.once.failure"
 local holds = require "phub.once.holds"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
-local refusal = require "phub.internal.refusal"
 local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
 local runs = require "phub.once.base.run"
 local server_advice = require "phub.internal.server_advice"
+local server_results = require "phub.internal.server_results"
 local taps = require "phub.internal.taps"
 local timers = require "phub.once.effects.timers"
 local values = require "phub.once.base.values"
@@ -29,6 +29,11 @@ local function copy_of(from)
   return { hub = from.hub, child = from.child, call = from.call, key = from.key, exactly_once = from.exactly_once }
 end
 
+local function interpret(self, name, ...)
+  local keeps_table = core.server_began_table() and type(self.state) == "table"
+  return server_results.interpret(self.module, name, keeps_table, true, ...)
+end
+
 -- Returns the reply and the new state.
 local function call_module(self, message, value)
   local name = message.callback
@@ -38,8 +43,15 @@ local function call_module(self, message, value)
     if type(value) ~= "table" or value[1] ~= "EXIT" and value[1] ~= "DOWN" then server_advice.drops(self.module) end
     return core.noreply
   end
-  if name ~= "handle_call" then return core.noreply, (fn(self.state, value)) end
-  return fn(self.state, value, self.host.may_change_from and copy_of(message.from) or message.from)
+  if name ~= "handle_call" then
+    local state, extra = fn(self.state, value)
+    if state ~= nil then state = interpret(self, name, state, extra) end
+    return core.noreply, state
+  end
+  local from = self.host.may_change_from and copy_of(message.from) or message.from
+  local reply, state, details = fn(self.state, value, from)
+  if state == nil then return reply, nil end
+  return interpret(self, name, reply, state, details)
 end
 
 -- For a state that no callback of this process has saved. A restored state may pack to other bytes than the saved one,
@@ -57,13 +69,6 @@ local function take_stop(run, stopping)
   run.ends = not core.once_restarts(run.reason)
 end
 
-local function take_state(self, name, state)
-  if refusal.is(state) then return server_advice.misplaces_refusal(self.module, name) end
-  local is_scalar = type(state) == "string" or type(state) == "boolean"
-  if is_scalar and type(self.state) == "table" then server_advice.replaces_state(self.module, name, state) end
-  self.state = core.check_new_state(state)
-end
-
 local function take_results(self, run, reply, state)
   if values.is_stopping(reply) then
     take_stop(run, reply)
@@ -71,7 +76,7 @@ local function take_results(self, run, reply, state)
   elseif state ~= nil and values.is_stopping(state) then
     take_stop(run, state)
   elseif state ~= nil then
-    take_state(self, run.message.callback, state)
+    self.state = state
   end
   if reply ~= core.noreply then
     local outcome, err = values.reply(reply)

@@ -596,13 +596,6 @@ static int step(lua_State *L) {
   return lph_intercept(L, "step", NULL);
 }
 
-/* check_new_state(state) -> state */
-static int check_new_state(lua_State *L) {
-  lua_settop(L, 1);
-  if (lph_accepts_state(lph_get(L), L, 1)) return 1;
-  return lua_error(L);
-}
-
 static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_answer", answer},
                                      {"once_args", args},
@@ -648,7 +641,6 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_timers_differ", timers_differ},
                                      {"once_unpack", unpack},
                                      {"once_wrap_reading", lph_wrap_reading},
-                                     {"check_new_state", check_new_state},
                                      {"server_step", step},
                                      {NULL, NULL}};
 

@@ -9,6 +9,7 @@
 #include "process/once.h"
 #include "process/outbox.h"
 #include "process/reply.h"
+#include "process/results.h"
 
 enum { CALL_TIMEOUT = 5000 };
 
@@ -373,6 +374,7 @@ static const luaL_Reg functions[] = {
 
 void lph_open_gen_server(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
+  lph_open_results(ctx, L);
   lua_pushlightuserdata(L, (void *)&lph_noreply_key);
   lua_setfield(L, -2, "noreply");
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &stopping_key) == LUA_TNIL) {

@@ -22,16 +22,6 @@ void lph_push_module_name(lua_State *L, int idx) {
   lua_pushliteral(L, "");
 }
 
-bool lph_accepts_state(lph_ctx *ctx, lua_State *L, int idx) {
-  luaL_checkstack(L, 8, NULL);
-  if (!lua_istable(L, idx) || lph_table_kind(ctx, L, idx) != LPH_KIND_ERROR) return true;
-  lua_pushfstring(L,
-                  "the callback has returned an error as its new state, as `return phub.call(...)` "
-                  "does if the call fails. To pass it on, return gen_server.refusing(err): %s",
-                  luaL_tolstring(L, idx, NULL));
-  return false;
-}
-
 /* ---- The result of lph_save_pack. If the state shares tables, it is preceded by SHARES and the
  * record of values/sharing.h. */
 

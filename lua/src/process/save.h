@@ -23,9 +23,6 @@ void lph_take_sharing(lua_State *L, lph_proc *lp, const ph_msg *m);
 void lph_request_save(ph_proc *p);
 /* A coroutine has run in the name of the process, and outside its callbacks. */
 void lph_save_background_work(const lph_proc *lp);
-/* Checks the value that a callback has returned as the state, at an absolute index. False: the
- * callback fails, with the text on the top. */
-bool lph_accepts_state(lph_ctx *ctx, lua_State *L, int idx);
 /* Pushes the name under which the table at idx was loaded, with a blank before it; else "". Other
  * values may stay on the stack below it. */
 void lph_push_module_name(lua_State *L, int idx);

@@ -12,6 +12,7 @@
 #include "process/once.h"
 #include "process/outbox.h"
 #include "process/reply.h"
+#include "process/results.h"
 #include "process/save.h"
 #include "values/advice.h"
 
@@ -184,19 +185,13 @@ static void save(lua_State *L, lph_task *t, int idx) {
   fail(L, t, "a durable child cannot save its state", path);
 }
 
-/* The index of the new state among the results of handle_call, handle_cast or handle_info. 0: the
- * callback is another one, or it has left the state as it is. */
-static int new_state_at(lua_State *L, const lph_task *t) {
+/* True if handle_call, handle_cast or handle_info has returned another value than the state in the
+ * place of a new one. */
+static bool has_new_state(lua_State *L, const lph_task *t) {
   const ph_msg *m = t->request;
   int at = m->cls == PH_C_CALL ? AT_STATE + 2 : AT_STATE + 1;
-  if (t->dispatched || lua_isnil(L, at) || lua_rawequal(L, at, AT_STATE)) return 0;
-  return m->cls == PH_C_SAVE || m->cls == PH_C_CAPTURE || ph_msg_hands_over(m) ? 0 : at;
-}
-
-/* True if a durable server's callback has failed by its new state. The error is then on the top. */
-static bool refuses_results(lua_State *L, const lph_task *t) {
-  int at = t->proc->p->saves ? new_state_at(L, t) : 0;
-  return at && !lph_accepts_state(t->ctx, L, at);
+  if (t->dispatched || lua_isnil(L, at) || lua_rawequal(L, at, AT_STATE)) return false;
+  return m->cls != PH_C_SAVE && m->cls != PH_C_CAPTURE && !ph_msg_hands_over(m);
 }
 
 /* The string at idx if it is a tag that OTP's callbacks return, and this one may have meant so. */
@@ -217,8 +212,8 @@ static bool is_tuple(lua_State *L, const lph_task *t, int idx) {
   return ends_with_state;
 }
 
-/* Warns of `return "noreply", state` and `return { "reply", value, state }`. `type`: of the first
- * result. */
+/* Warns of `return "reply", value` and `return { "noreply", state }`, which may be meant. `type`:
+ * of the first result. */
 static void check_for_tag(lua_State *L, const lph_task *t, int type) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
   const char *tag = NULL;
@@ -236,44 +231,23 @@ static void check_for_tag(lua_State *L, const lph_task *t, int type) {
   lph_advise(L, "server_returns_tag", 3);
 }
 
-static void advise_of_state(lua_State *L, const lph_task *t, const char *rule, int idx) {
-  lua_pushvalue(L, AT_MODULE);
-  lua_pushstring(L, callback_of(t->proc, t->request));
-  lua_pushvalue(L, idx);
-  lph_advise(L, rule, 3);
-}
-
-/* Like take_state, for a value of that type. It warns of a state that is hardly meant. */
-static void take_own_state(lua_State *L, lph_task *t, int idx, int type) {
-  if (type == LUA_TNIL || lua_rawequal(L, idx, AT_STATE)) return;
-  int kind = type == LUA_TTABLE ? lph_table_kind(t->ctx, L, idx) : LPH_KIND_PLAIN;
-  bool is_doubtful = type == LUA_TSTRING || type == LUA_TBOOLEAN || kind == LPH_KIND_ERROR;
-  if (is_doubtful && lua_istable(L, AT_STATE)) advise_of_state(L, t, "server_replaces_state", idx);
-  if (kind >= 0)
-    set_state(L, t, idx);
-  else if (lph_is_refusal(L, idx))
-    advise_of_state(L, t, "server_misplaces_refusal", idx);
-  else
-    take_state(L, t, idx);
-}
-
 /* Those of handle_call, handle_cast and handle_info. */
 static void take_own_results(lua_State *L, lph_task *t) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
   int type = lua_type(L, first);
   if (type == LUA_TSTRING || type == LUA_TTABLE) check_for_tag(L, t, type);
   if (t->request->cls != PH_C_CALL) {
-    if (type != LUA_TNIL) take_own_state(L, t, first, type);
+    if (type != LUA_TNIL) take_state(L, t, first);
   } else if (type == LUA_TTABLE && is_stopping(t->ctx, L, first)) {
     take_stopping(L, t, first, true);
   } else {
     bool is_noreply = type == LUA_TLIGHTUSERDATA && lua_touserdata(L, first) == &lph_noreply_key;
     if (!is_noreply) send_reply(L, t, first);
-    take_own_state(L, t, second, lua_type(L, second));
+    take_state(L, t, second);
   }
 }
 
-/* two results after AT_STATE */
+/* at least two results after AT_STATE */
 static void take_results(lua_State *L, lph_task *t) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
   if (t->dispatched) {
@@ -413,6 +387,8 @@ static void check_failed_state(lua_State *L, const lph_task *t) {
 /* true: the next message; false: the turn is over (then *out is what the body returns) */
 static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   lph_proc *lp = t->proc;
+  if (!failed(status) && has_new_state(L, t))
+    status = lph_interpret_results(L, t, callback_of(lp, t->request), AT_MSGH, AT_MODULE, AT_STATE);
   bool changes = lp->p->saves && !failed(status) && t->request->cls != PH_C_SAVE && !t->dispatched;
   if (failed(status)) lp->unsaved = true;
   if (failed(status) && lp->exit_reason) { /* process.exit, where it could only raise */
@@ -429,10 +405,6 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   } else if (failed(status)) {
     check_failed_state(L, t);
     t->stop = reason_of_failure(L, t, status);
-  } else if (refuses_results(L, t)) {
-    changes = false;
-    lp->unsaved = true;
-    fail(L, t, callback_of(lp, t->request), lua_tostring(L, -1));
   } else {
     take_results(L, t);
   }
@@ -619,7 +591,7 @@ static int serve(lua_State *L, lph_task *t) {
     int nargs = push_callback(L, t, name), out, status;
     if (nargs >= 0) {
       if (ctx->taps) nargs = lph_tap_callback(L, t, nargs);
-      status = lua_pcallk(L, nargs, 2, AT_MSGH, (lua_KContext)t, went_on);
+      status = lua_pcallk(L, nargs, LPH_RESULTS, AT_MSGH, (lua_KContext)t, went_on);
       if (!handled(L, t, status, &out)) return out;
     } else {
       bool changed = has_changed_saved_state(lp, t->request);
@@ -641,13 +613,27 @@ static int serve_body(lua_State *L) {
  * ------------------------------------------------------------------------------------------------
  */
 
-static void log_no_state(lua_State *L, const lph_task *t) {
-  char place[LPH_PLACE] = "?";
+static void place_of_init(lua_State *L, char place[LPH_PLACE]) {
+  memcpy(place, "?", sizeof "?");
   if (lua_getfield(L, AT_MODULE, "init") == LUA_TFUNCTION) lph_place(L, -1, place);
   lua_pop(L, 1);
+}
+
+static void log_no_state(lua_State *L, const lph_task *t) {
+  char place[LPH_PLACE];
+  place_of_init(L, place);
   ph_logf(t->ctx->env, PH_LOG_WARN,
           "the function init at %s returned nothing; expected is a state, or nil and a reason",
           place);
+}
+
+/* What init has returned at idx in place of a state, if that is a habit from OTP. Else NULL. */
+static const char *mistaken_state(lua_State *L, int idx) {
+  if (lua_touserdata(L, idx) == &lph_noreply_key)
+    return "init has returned gen_server.noreply. It returns the state, or nil and a reason";
+  bool is_ok = lua_type(L, idx) == LUA_TSTRING && strcmp(lua_tostring(L, idx), "ok") == 0;
+  if (!is_ok || lua_isnil(L, idx + 1)) return NULL;
+  return "init has returned the tag \"ok\" before its state. It returns only the state";
 }
 
 /* results after AT_STATE, where init's arguments stand */
@@ -669,8 +655,13 @@ static int initialised(lua_State *L, int status, lua_KContext k) {
       lua_replace(L, second);
     }
     stop_with(L, t, second, "init");
+  } else if (mistaken_state(L, first)) {
+    char place[LPH_PLACE];
+    place_of_init(L, place);
+    fail(L, t, place, mistaken_state(L, first));
   } else {
     lua_settop(L, first);
+    lp->began_table = lua_istable(L, first);
     lp->state = lph_slot_new(t->ctx, L);
     lp->phase = LPH_G_RUN;
   }
