@@ -19,6 +19,24 @@ local function call(text)
   return assert(phub.call("notes", decode '{"id": "a", "start": ["note", "start"], "durable": true}', (decode(text))))
 end
 
+it("an empty object stays one between dkjson and phub.json, in messages and in saved states", function()
+  local TEXT = '{"options":[{},[]]}'
+  local function encode()
+    local spec = { id = "a", start = { "note", "start" }, durable = true }
+    local copy = phub.call("notes", spec, {})
+    return require "dkjson".encode(copy), (phub.json.encode(copy))
+  end
+  local cluster <close> = testing.cluster { nodes = 2, setup = setup }
+  cluster[1]:run(call, require "dkjson".encode { text = TEXT })
+  for _, node in ipairs(cluster) do
+    for _, asker in ipairs(cluster) do assert.same({ TEXT, TEXT }, { asker:run(encode) }) end
+    node:stop()
+    node:start()
+    cluster:settle()
+  end
+  assert.equal(TEXT, require "dkjson".encode((phub.json.decode(TEXT))))
+end)
+
 it("tables from dkjson serve as specs, messages, replies and durable states", function()
   local cluster <close> = testing.cluster { nodes = 2, setup = setup }
   for _, node in ipairs(cluster) do assert.same({ { 1 }, {} }, node:run(call, '{"text": "[[1], {}]"}')) end

@@ -14,6 +14,7 @@ local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
 local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
+local rules = require "phub.once.replay.rules"
 local runs = require "phub.once.base.run"
 local server_advice = require "phub.internal.server_advice"
 local server_results = require "phub.internal.server_results"
@@ -118,7 +119,7 @@ local function attempt(self, run, value)
   if self.ended or self.saved_by ~= "callback" then prepare_first(self, run) end
   local before = host.is_rehearsed and rehearsal.is_enabled() and self:pack_state()
   host.run_began(self.state, run, value, self.id)
-  core.once_begin_order((run.version or 0) < 3)
+  core.once_begin_order((run.version or 0) < 3, rules.are_of_0_9(self, run))
   core.once_intercept(true)
   local reply, state = call_module(self, run.message, value)
   core.once_intercept(false)

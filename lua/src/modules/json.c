@@ -354,9 +354,22 @@ static const luaL_Reg functions[] = {{"json_decode", decode},
                                      {"json_set_null_rule", set_null_rule},
                                      {NULL, NULL}};
 
+/* (metatable, key): dkjson writes an empty table as an object if its metatable has this field. It
+ * is computed, because the replay of a run of 0.9.0 has to write what that release wrote. */
+static int index_metatable(lua_State *L) {
+  bool is_label = lua_type(L, 2) == LUA_TSTRING && strcmp(lua_tostring(L, 2), "__jsontype") == 0;
+  if (!is_label || lph_has_rules_of_0_9(lph_of(L))) return 0;
+  lua_pushliteral(L, "object");
+  return 1;
+}
+
 static void add_kind(lph_ctx *ctx, lua_State *L, int kind, const char *name) {
   if (!ctx->kind_slots[kind]) {
     lua_newtable(L);
+    lua_createtable(L, 0, 1);
+    lua_pushcfunction(L, index_metatable);
+    lua_setfield(L, -2, "__index");
+    lua_setmetatable(L, -2);
     lph_kind_set(ctx, L, kind);
   }
   lph_kind_push(ctx, L, kind);

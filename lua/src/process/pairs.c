@@ -445,12 +445,13 @@ static int next(lua_State *L) {
 
 /* ---- Installation */
 
-/* begin_order(has_old_rules), before each attempt at a callback */
+/* begin_order(has_old_rules, has_rules_of_0_9), before each attempt at a callback */
 static int begin_order(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_proc *lp = ctx->cur->proc;
   if (!lp || !lp->has_records) return luaL_error(L, "the caller is no durable server");
   lp->old_rules = lua_toboolean(L, 1);
+  lp->rules_0_9 = lua_toboolean(L, 2);
   lph_slot_drop(ctx, rare_of(ctx)->cursors);
   rare_of(ctx)->cursors = 0;
   return 0;

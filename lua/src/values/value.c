@@ -68,27 +68,30 @@ void lph_set_transparent(lua_State *L) {
   lua_rawsetp(L, -2, &transparent_key);
 }
 
-/* True if the metatable on the top makes its tables objects, rather than only labelling them as
- * JSON libraries do. Allocates nothing [-0, +0]. */
-static bool has_behaviour(lua_State *L) {
+/* The kind of the tables with the metatable on the top. -1 if it makes them objects, rather than
+ * only labelling them as JSON libraries do. Allocates nothing [-0, +0]. */
+static int kind_by_labels(lua_State *L) {
+  int kind = LPH_KIND_PLAIN;
   for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
     const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "";
     if (lua_isfunction(L, -1) || strcmp(key, "__index") == 0 || strcmp(key, "__newindex") == 0) {
       lua_pop(L, 2);
-      return true;
+      return -1;
     }
+    bool is_json_type = strcmp(key, "__jsontype") == 0 && lua_type(L, -1) == LUA_TSTRING;
+    if (is_json_type && strcmp(lua_tostring(L, -1), "object") == 0) kind = LPH_KIND_JSON_DECODED;
   }
-  return false;
+  return kind;
 }
 
-/* True if a copy of the table at idx may do without the table's metatable. */
-static bool is_transparent(lua_State *L, int idx) {
-  if (!lua_checkstack(L, 3) || !lua_getmetatable(L, idx)) return false;
+/* The kind of the table at idx, whose metatable is that of no kind. */
+static int foreign_kind(const lph_ctx *ctx, lua_State *L, int idx) {
+  if (!lua_checkstack(L, 3) || !lua_getmetatable(L, idx)) return -1;
   bool is_marked = lua_rawgetp(L, -1, &transparent_key) != LUA_TNIL;
   lua_pop(L, 1);
-  bool is_data = is_marked || !has_behaviour(L);
+  int kind = is_marked ? LPH_KIND_PLAIN : kind_by_labels(L);
   lua_pop(L, 1);
-  return is_data;
+  return kind == LPH_KIND_JSON_DECODED && lph_has_rules_of_0_9(ctx) ? LPH_KIND_PLAIN : kind;
 }
 
 int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx) {
@@ -97,7 +100,7 @@ int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx) {
   lua_pop(L, 1);
   for (int k = LPH_KIND_PLAIN; k < LPH_KIND_COUNT; k++)
     if (ctx->kinds[k] == mt) return k;
-  return mt != ctx->stopping && is_transparent(L, idx) ? LPH_KIND_PLAIN : -1;
+  return mt == ctx->stopping ? -1 : foreign_kind(ctx, L, idx);
 }
 
 static const char too_deep[] = "nested deeper than 64 levels, or in a cycle";

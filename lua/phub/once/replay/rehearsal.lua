@@ -8,6 +8,7 @@ local entries = require "phub.once.replay.entries"
 local errors = require "phub.internal.error"
 local module_values = require "phub.once.replay.module_values"
 local program = require "phub.internal.program"
+local rules = require "phub.once.replay.rules"
 local runs = require "phub.once.base.run"
 
 local rehearsal = {}
@@ -172,7 +173,7 @@ local function run_again(self, first, packed, call)
   run.origin = first.origin
   run.rehearses = first
   self.run = run
-  core.once_begin_order((run.version or 0) < 3)
+  core.once_begin_order((run.version or 0) < 3, rules.are_of_0_9(self, first))
   core.once_intercept(true)
   local ok, reply = pcall(call, self, first.message, core.once_unpack(first.message.body))
   core.once_intercept(false)

@@ -23,6 +23,16 @@ function rules.of(self, run)
   return notes.rules
 end
 
+--- For C, which cannot ask in the middle of a run. Usually it makes no note.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@return boolean
+function rules.are_of_0_9(self, run)
+  local is_decided = self.journal or run.message.notes
+  if not is_decided and not release.expects_members_before(self.hub, release.V0_10) then return false end
+  return rules.of(self, run) == V0_9
+end
+
 --- True if the calling code follows the rules that this release has introduced. Code that no replay repeats always does,
 --- such as that of a step or a read.
 ---@param since phub.release
