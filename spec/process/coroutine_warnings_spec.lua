@@ -17,7 +17,21 @@ describe("the log", function()
       coroutine.wrap(function() process.sleep(0) coroutine.yield(nil) end)()
       process.sleep(10)]]
     assert.equal(1, select(2, log:gsub("\n", "")), log)
-    assert.matches("waited at .*:2 gave values to the event loop.*process.wrap.*phub.future.resume", log)
+    assert.matches("waited at .*:2 has returned values to the event loop.*process.wrap.*phub.future.resume", log)
+  end)
+
+  it("has an error for a yielded value, which ends the coroutine and its process", function()
+    local log = log_of [[
+      local function rows() process.sleep(0) coroutine.yield "row" os.exit(3) end
+      local _, ref = process.spawn_monitor(function() coroutine.wrap(rows)() process.receive() end)
+      local down = process.receive(5000)
+      assert(down[2] == ref and down[4][2]:find "has yielded a value")
+      local co = coroutine.create(rows)
+      coroutine.resume(co)
+      process.sleep(10)
+      assert(coroutine.status(co) == "dead")]]
+    local _, count = log:gsub("error: [^\n]*waited at [^\n]*:2 has yielded a value[^\n]*process.wrap", "")
+    assert.equal(2, count, log)
   end)
 
   it("says that a tail call has left no line", function()

@@ -254,7 +254,7 @@ describe("waiting", function()
     local f, got = future.new(), nil
     local co = coroutine.create(function(x)
       got = { x, f:await() }
-      got[3] = coroutine.yield("plain")
+      got[3] = coroutine.yield()
       return "end"
     end)
     local ok, value = coroutine.resume(co, "x")

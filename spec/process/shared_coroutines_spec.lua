@@ -1,7 +1,7 @@
 -- Random histories in which the main chunk, processes and servers resume, close and drop the same coroutines, and are
 -- killed meanwhile. The coroutines wait, yield, compute, raise and exit, also inside iterators. A ledger checks the rule:
--- a value goes to whoever has continued the coroutine, and the event loop drops one only after a plain resume, with a
--- warning. Checked builds also assert each transition of a task, and ASan finds any use of a freed one.
+-- a value goes to whoever has continued the coroutine, and the event loop gets one only after a plain resume, which
+-- is logged. Checked builds also assert each transition of a task, and ASan finds any use of a freed one.
 local lua_resume, lua_close = coroutine.resume, coroutine.close -- as a library keeps them that was loaded before phub
 
 local phub = require "phub"
@@ -305,9 +305,10 @@ end
 
 describe("coroutines that several processes resume, close and drop", function()
   it("give each value once, to whoever has continued them", function()
-    local warnings, drops, values = 0, 0, 0
+    local warnings, errors, drops, values = 0, 0, 0, 0
     phub.log_to(function(line)
-      if line.message:find "gave values to the event loop" then warnings = warnings + 1 end
+      if line.message:find "has returned values to the event loop" then warnings = warnings + 1 end
+      if line.message:find "has yielded a value to the event loop" then errors = errors + 1 end
     end)
     finally(function() phub.log_to(nil) end)
     local echo = assert(gen_server.start { init = function() return {} end, handle_call = function(_, n) return n end })
@@ -320,7 +321,7 @@ describe("coroutines that several processes resume, close and drop", function()
       end
     end
     gen_server.stop(echo)
-    assert.is_true(values > HISTORIES and drops > 0)
+    assert.is_true(values > HISTORIES and drops > 0 and errors > 0)
     assert.is_true(warnings > 0 and warnings <= #WAITS + 3, warnings .. " warnings") -- once for each place
   end)
 end)

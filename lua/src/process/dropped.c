@@ -1,4 +1,6 @@
-/* Warnings about coroutines of the user's whose values or work nobody gets, once for each place. */
+/* Coroutines of the user's whose values or work nobody gets. A yielded value is always meant for
+ * somebody, so it is an error. The others may be background work, and get a warning for each place.
+ */
 #include <string.h>
 
 #include "process/lsched.h"
@@ -23,6 +25,7 @@ void lph_find_wait(const lph_task *t, lph_wait_place *out) {
 typedef struct warning {
   const lph_wait_place *place;
   const char *what;
+  lua_State *coroutine; /* which gets the text as its error */
 } warning;
 
 static const char *push_text(lua_State *L, const warning *w) {
@@ -33,23 +36,45 @@ static const char *push_text(lua_State *L, const warning *w) {
   return lua_pushfstring(L, "the coroutine that waited at %s:%d %s", at->source, at->line, w->what);
 }
 
-/* stack: warning */
-static int warn_once(lua_State *L) {
-  push_text(L, lua_touserdata(L, 1));
+static void push_advice(lua_State *L, const warning *w) {
+  push_text(L, w);
   lua_pushliteral(
       L, ". Wait for it with process.wrap or phub.coroutine, or poll it with phub.future.resume");
   lua_concat(L, 2);
+}
+
+/* stack: warning */
+static int warn_once(lua_State *L) {
+  push_advice(L, lua_touserdata(L, 1));
   lph_advise(L, "warn", 1);
   return 0;
 }
 
-void lph_drop_values(const lph_task *t, int count, const lph_wait_place *place) {
+/* Pops the values on the top of the coroutine of t. True if one of them is not nil. */
+static bool pop_values(const lph_task *t, int count) {
   bool has_value = false;
   for (int i = 1; i <= count; i++) has_value = has_value || !lua_isnil(t->L, -i);
-  lua_pop(t->L, count); /* first: a finalizer may resume the coroutine during the warning */
-  if (!has_value) return;
-  warning w = {place, "gave values to the event loop, which drops them"};
-  (void)lph_protected(t->ctx, warn_once, &w);
+  lua_pop(t->L, count);
+  return has_value;
+}
+
+void lph_drop_results(const lph_task *t, int count, const lph_wait_place *place) {
+  warning w = {place, "has returned values to the event loop, which drops them", NULL};
+  if (pop_values(t, count)) (void)lph_protected(t->ctx, warn_once, &w);
+}
+
+/* stack: warning */
+static int give_error(lua_State *L) {
+  const warning *w = lua_touserdata(L, 1);
+  push_advice(L, w);
+  lua_xmove(L, w->coroutine, 1);
+  return 0;
+}
+
+int lph_refuse_yield(const lph_task *t, int count, const lph_wait_place *place) {
+  warning w = {place, "has yielded a value to the event loop, where nobody gets it", t->L};
+  if (!pop_values(t, count)) return LUA_OK;
+  return lph_protected(t->ctx, give_error, &w) ? LUA_ERRMEM : LUA_ERRRUN;
 }
 
 static bool is_unfinished(const lph_task *t) {
@@ -74,7 +99,7 @@ void lph_warn_unfinished(lph_ctx *ctx, const lph_proc *lp) {
       lph_find_wait(t, end++);
   }
   for (const lph_wait_place *place = places; place < end; place++) {
-    warning w = {place, "never continues, because its process has returned"};
+    warning w = {place, "never continues, because its process has returned", NULL};
     (void)lph_protected(ctx, warn_once, &w);
   }
   ph_free(ctx->env, places);

@@ -70,15 +70,17 @@ static bool is_where_it_stopped(const lph_task *t) {
   return lph_waiting_task(t->L) == t;
 }
 
-/* A warning names the wait after which the event loop has taken the coroutine over. That place is
+/* A message names the wait after which the event loop has taken the coroutine over. That place is
  * looked up beforehand, since the frames are gone when the values come. */
 static lph_outcome resume_foreign(lph_task *t) {
   lph_wait_place place;
   if (!t->place) lph_find_wait(t, &place);
   lph_outcome o = lph_resume(t, lph_resumer(t->ctx));
   bool goes_on = o.why == LPH_WAITS || o.why == LPH_GIVES_WAY;
-  bool has_values = o.count && (o.why == LPH_YIELDS || o.why == LPH_RETURNS);
-  if (has_values) lph_drop_values(t, o.count, t->place ? t->place : &place);
+  const lph_wait_place *first_wait = t->place ? t->place : &place;
+  if (o.why == LPH_RETURNS) lph_drop_results(t, o.count, first_wait);
+  int status = o.why == LPH_YIELDS ? lph_refuse_yield(t, o.count, first_wait) : LUA_OK;
+  if (status != LUA_OK) return (lph_outcome){.why = LPH_DIES, .status = (uint16_t)status};
   if (goes_on && !t->place) {
     t->place = ph_alloc(t->ctx->env, sizeof place);
     if (t->place) *t->place = place;
