@@ -10,6 +10,16 @@ local box, save, simulate = support.box, support.save, support.simulate
 describe("phub simulate", function()
   after_each(support.finish)
 
+  it("runs a program whose modules wait while they load, as in a main chunk", function()
+    local folder = save('local fee = require "fees".base ' .. box "assert(fee == 3)", 'require "fees" return {}')
+    folders.write(folder .. "/fees.lua", 'return { base = require "rates" }')
+    folders.write(folder .. "/rates.lua", 'require "phub".process.sleep(5) return 3')
+    local code, out, errors = simulate(folder, "--runs 1")
+    assert.equal(0, code, out .. errors)
+    folders.write(folder .. "/rules.lua", "return {}")
+    assert.equal(0, (simulate(folder, "--runs 1")))
+  end)
+
   it("writes a short spec that fails until the mistake is corrected, and the same one each time", function()
     local folder = save([[
       local Desk = actor("desk", { state = { open = {}, count = 0 }, public = { lend = "", back = "id: name" } })

@@ -3,6 +3,7 @@ local actor = require "phub.actor"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
 local gateway = require "phub.gateway"
+local main_chunk = require "phub.testing.main_chunk"
 local phub = require "phub"
 
 local declarations = {}
@@ -21,7 +22,9 @@ end
 ---@param arguments string[]
 function declarations.load(program, arguments)
   local loaded = core.future_new()
+  local restore_require
   local function finish()
+    restore_require()
     loaded:resolve(true)
     core.sleep(math.huge)
   end
@@ -33,7 +36,9 @@ function declarations.load(program, arguments)
     finish()
   end)
   core.spawn(function()
+    restore_require = main_chunk.let_modules_wait()
     local ok, err = pcall(program, table.unpack(arguments))
+    restore_require()
     if ok then finish() else loaded:reject(core.text(err)) end
   end)
   local ok, problem = loaded:await(math.huge)

@@ -1,5 +1,6 @@
 -- Loads and checks a rules file. Each run and each node has its own copy.
 local loading = require "phub.testing.simulation.loading"
+local main_chunk = require "phub.testing.main_chunk"
 local Random = require "phub.testing.random"
 local schema = require "phub.internal.schema"
 local scripts = require "phub.testing.simulation.scripts"
@@ -78,7 +79,12 @@ return function(file, run)
   if file then
     local chunk, problem = loadfile(file, "t", run and outside_globals(file, run) or _G)
     if not chunk then error(problem, 0) end
-    if run then given = loading.run(file, chunk) else given = chunk() end
+    if run then
+      given = loading.run(file, chunk)
+    else
+      local _ <close> = setmetatable({}, { __close = main_chunk.let_modules_wait() })
+      given = chunk()
+    end
   end
   if type(given) ~= "table" then error(file .. " must return a table", 0) end
   local field, problem = schema.check(given, FIELDS)
