@@ -36,6 +36,7 @@ hook.ANY = setmetatable({}, { __name = "phub.hook.ANY", __tostring = function() 
 -- A misspelt name is nil, and Lua's own error would not mention it.
 return setmetatable(hook, { __index = function(_, name)
   if type(name) ~= "string" or name:find "_hook$" then return end
-  local closest = renamed[name] or spelling.closest(name, hook)
+  if renamed[name] then error(("phub.hook has no %s: its name here is %s"):format(name, renamed[name]), 2) end
+  local closest = spelling.closest(name, hook)
   if closest then program.advise(program.place(), "phub.hook has no %s: did you mean %s?", name, closest) end
 end })

@@ -134,15 +134,11 @@ describe("a server's module is checked", function()
     process.send(server { handle_inf = function() end }, 1) --!]])
   warns("for a reply in a tuple", 'handle_call has returned the tag "reply"', [[
     gen_server.call(server { handle_call = function(state) return { "reply", 1, state } end }, 1) --!]])
-  warns("for a tag before the state", 'handle_cast has returned the tag "noreply"', [[
-    gen_server.cast(server { handle_cast = function(state) return "noreply", state end }, 1) --!]])
-  warns("for a state that makes a callback fail", 'the state of this server is "ok". init returns the state', [[
-    local function init() return "ok", { n = 0 } end --!
+  warns("for a tag before a reply", 'handle_call has returned the tag "reply"', [[
+    gen_server.call(server { handle_call = function(state) return "reply", 1, state end }, 1) --!]])
+  warns("for a state that makes a callback fail", 'the state of this server is { "ok", ... }. init returns the', [[
+    local function init() return { "ok", { n = 0 } } end --!
     gen_server.call(server { init = init, handle_call = function(state) return state.n + 1 end }, 1)]])
-
-  warns("for noreply as a state", "the state of this server is gen_server.noreply", [[
-    local function init() return gen_server.noreply end --!
-    gen_server.call(server { init = init, handle_call = function(s) return s.n end }, 1)]])
 
   it("but not blamed for an error that has another cause", function()
     local _, lines = run(PROGRAM:format [[
@@ -164,11 +160,11 @@ describe("a server's module is checked", function()
     server(M)]])
   warns("for swapped letters", "never calls prepare_handover_sttae", [[
     server { prepare_handover_sttae = function() end } --!]])
-  warns("for a reason that replaces its state", "handle_call has replaced a table by a string.*gen_server.refusing", [[
-    local pid = server { handle_call = function(state, ask) return ask == "state" and state or nil, "no" end } --!
-    assert(gen_server.call(pid, "pay") == nil and gen_server.call(pid, "state") == "no")]])
-  warns("for an error that replaces its state", "handle_call has replaced a table by an error.*gen_server.refusing", [[
-    gen_server.call(server { handle_call = function() return gen_server.call("nobody", 1) end }, 1) --!]])
+  warns("for a string in the place of its table", "handle_call has returned a string.*Only a table replaces", [[
+    local pid = server { handle_call = function(state) return state.n, "busy" end } --!
+    assert(gen_server.call(pid, 1) == 0 and gen_server.call(pid, 1) == 0)]])
+  warns("for `return true`", "handle_cast has returned true.*Only a table replaces", [[
+    gen_server.cast(server { handle_cast = function() return true end }, 1) --!]])
   warns("for a refusal without a caller, which keeps the state", "handle_cast has returned gen_server.refusing", [[
     local function handle_cast() return gen_server.refusing "no" end --!
     local pid = server { handle_cast = handle_cast, handle_call = function(state) return state.n end }
@@ -248,7 +244,7 @@ describe("a dot and a colon are told apart", function()
     local child, process = {}, require "phub.process"
     function child:start(first) return process.spawn_link(process.receive) end --!
     return child]])
-  warns("in a strategy", "define belongs_to with a colon", [[
+  raises("in a strategy", "invalid_config.*belongs_to: define it with a colon", [[
     local own = { name = "own", init = function() end, children_init = function() return true end }
     function own.belongs_to(hub, ids) end --!
     assert(phub.start_link { hub_id = id, distribution_strategy = own })]])
@@ -292,6 +288,17 @@ describe("a certain mistake is an error", function()
     raises(name .. " for future.all", "'all' %(list of futures expected", ("phub.future.all(%s, 1) --!"):format(list))
     raises(name .. " for future.any", "'any' %(list of futures expected", ("phub.future.any(%s, 1) --!"):format(list))
   end
+  raises("nil as the function of phub.run", "'run' %(function expected, got nil", "phub.run(mian) --!")
+  raises("a timeout in seconds", "shutdown_timeout: at least 20 milliseconds expected %(for seconds, write 10000", [[
+    phub.stop(hub) assert(phub.node.start { name = "a@127.0.0.1", shutdown_timeout = 10 }) --!]])
+  for results, cause in pairs { ['"ok", {}'] = 'the tag "ok"', ["gen_server.noreply"] = "gen_server.noreply" } do
+    raises(results .. " from init", "init has returned " .. cause,
+      ("error(select(2, server { init = function() return %s end })[2], 0) --!"):format(results))
+  end
+  raises("a timer without handle_info", "this server has no handle_info", [[
+    error(select(2, server { init = function() gen_server.timer("t", 1) end })[2], 0) --!]])
+  is_quiet("but not a subscription without handle_info", [[
+    assert(server { init = function() return { assert(phub.topic.subscribe "lobby") } end })]])
   is_quiet("but not an empty list of futures", "phub.future.all {} phub.future.all(table.pack())")
 end)
 
@@ -307,12 +314,7 @@ describe("what is legal, but hardly meant, gets a warning", function()
     phub.stop(hub) phub.node.start { name = "a@127.0.0.1", heartbeat_timeout = 60 } --!]])
 
   warns("another timeout in seconds", "shutdown_timeout is in milliseconds", [[
-    phub.stop(hub) phub.node.start { name = "a@127.0.0.1", shutdown_timeout = 10 } --!]])
-
-  it("nil as the function of phub.run", function()
-    local _, lines, place = run 'require "phub".process.spawn(os.exit, 0)\nrequire "phub".run(mian) --!'
-    assert.matches(place .. ": phub.run has got nil", lines[1], 1, true)
-  end)
+    phub.stop(hub) phub.node.start { name = "a@127.0.0.1", shutdown_timeout = 30 } --!]])
 
   it("a call in place of the function of phub.run", function()
     local HEAD = 'local phub = require "phub"\nlocal function main() phub.process.spawn(os.exit, 0) end\n'

@@ -373,10 +373,8 @@ describe("the log", function()
     assert.matches(line, tostring(cluster:log()), 1, true)
   end)
 
-  it("warns of a handler that lets a static child sleep, which then stays awake", function()
-    local cluster <close> = new_cluster(1, { static = true, sleep_after = 1000 })
-    cluster:sleep(10000)
-    assert.is_true(cluster[1]:run(function() return phub.get_pid("h", "static") ~= nil end))
-    assert.matches("sets sleep_after, which static children ignore", tostring(cluster:log()), 1, true)
+  it("refuses a hub whose handler lets a static child sleep", function()
+    assert.error_matches(function() new_cluster(1, { static = true, sleep_after = 1000 }):close() end,
+      "a static child cannot have sleep_after")
   end)
 end)

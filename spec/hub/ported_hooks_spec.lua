@@ -32,12 +32,14 @@ describe("a hook's name in ProcessHub", function()
     assert(phub.start_link { hub_id = "h", hooks = { [key] = { { id = "a", fn = print } } } })
   end
 
-  local function look_up(name) assert(phub.hook[name] == nil) end
-
-  it("gets a warning with phub's name, as a key and as a constant", function()
+  it("is an error with phub's name, as a key and as a constant", function()
     for name, own_name in pairs(own_names) do
-      assert.matches("did you mean phub.hook." .. own_name .. "?", warning_for(register, name .. "_hook"), 1, true)
-      assert.matches("did you mean " .. own_name .. "?", warning_for(look_up, name), 1, true)
+      for _, key in ipairs { name, name .. "_hook" } do
+        local _, err = phub.start_link { hub_id = "h", hooks = { [key] = { { id = "a", fn = print } } } }
+        assert.equal("invalid_config", err.code)
+        assert.matches("its name here is phub.hook." .. own_name, err.message, 1, true)
+      end
+      assert.error_matches(function() return phub.hook[name] end, "its name here is " .. own_name)
     end
   end)
 

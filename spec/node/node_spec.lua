@@ -14,7 +14,7 @@ describe("node.start", function()
       return assert(require "phub.internal.node_options".complete(options)).heartbeat_interval
     end
     assert.equal(1000, interval {})
-    for timeout, expected in pairs { [4] = 1, [2000] = 250, [4000.5] = 500, [60000] = 1000, [math.huge] = 1000 } do
+    for timeout, expected in pairs { [20] = 2, [2000] = 250, [4000.5] = 500, [60000] = 1000, [math.huge] = 1000 } do
       assert.equal(expected, interval { heartbeat_timeout = timeout })
     end
     assert.equal(500, interval { heartbeat_timeout = 2000, heartbeat_interval = 500 })
@@ -55,6 +55,9 @@ describe("node.start", function()
       "handshake_timeout", "shutdown_timeout" } do
       for _, v in ipairs { 0, -1, "1", 0 / 0 } do with(key, v) end
     end
+    for _, key in ipairs { "heartbeat_timeout", "stall_timeout", "handshake_timeout", "shutdown_timeout" } do
+      with(key, 19)
+    end
     with("max_message", 10)
     with("max_message", 1.5)
     with("max_message", 2 ^ 40)
@@ -75,7 +78,7 @@ describe("node.start", function()
       with("advertise", all)
     end
     refused("heartbeat_timeout", { name = "a@b", heartbeat_interval = 1000, heartbeat_timeout = 2000 })
-    refused("heartbeat_timeout", { name = "a@b", heartbeat_interval = 0.25, heartbeat_timeout = 1 })
+    refused("heartbeat_timeout", { name = "a@b", heartbeat_interval = 5.25, heartbeat_timeout = 21 })
     assert.has_error(function() node.start() end, "bad argument #1 to 'start' (table expected, got no value)")
     assert.equal("nonode@nohost", node.self())
     assert.is_nil(node.address())

@@ -47,7 +47,7 @@ describe("the status of a node", function()
     assert.same({ 200, "ok\n" }, said "/health")
     p:write "go on\n"
     p:kill()
-    p = start('status = "127.0.0.1:%d", stall_timeout = 1', 'io.read() process.receive()')
+    p = start('status = "127.0.0.1:%d", stall_timeout = 20', 'io.read() process.receive()')
     eventually(function() return get "/health" == 503 end)
     assert.same({ 503, "Lua stands still\n" }, said "/health")
     p:write "go on\n"

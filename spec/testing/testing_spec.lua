@@ -95,7 +95,7 @@ describe("a simulated cluster", function()
   end
 
   it("takes the shortest stall_timeout, since an idle node is not stalled", function()
-    start { nodes = 2, node = { heartbeat_interval = 100, stall_timeout = 1 } }
+    start { nodes = 2, node = { heartbeat_interval = 100, stall_timeout = 20 } }
     assert.same({ 1, 0 }, cluster[1]:run(function()
       local events = 0
       phub.node.monitor(function() events = events + 1 end)

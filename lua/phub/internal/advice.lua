@@ -118,10 +118,6 @@ function rules.start_takes_self(start, count)
   program.advise(program.place_of(start), "define a start function with a dot, not a colon: it gets no self")
 end
 
-function rules.run_lacks_function()
-  program.advise(program.place(), "phub.run has got nil instead of a function, so it only serves other processes")
-end
-
 -- `phub.run(main())` passes nothing if `main` returns nothing. Only the source tells it from `phub.run()`.
 function rules.run_has_no_arguments()
   local caller = debug.getinfo(4, "Sl") -- above the rule, its caller in C, and phub.run

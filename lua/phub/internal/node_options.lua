@@ -232,13 +232,22 @@ local function targets(value)
   end
 end
 
+local SHORTEST_TIMEOUT_MS = 20
+
+-- No node could meet a shorter timeout, so such a number is meant as seconds.
+local function timeout(value)
+  local expected = ms(value)
+  if expected or value >= SHORTEST_TIMEOUT_MS then return expected end
+  return ("at least %d milliseconds expected (for seconds, write %.0f)"):format(SHORTEST_TIMEOUT_MS, value * 1000)
+end
+
 local CHECKS = {
   name = node_name, listen = address, advertise = advertised, cookie = cookie, join = targets,
-  heartbeat_interval = ms, heartbeat_timeout = ms, stall_timeout = ms, time_slice = ms,
+  heartbeat_interval = ms, heartbeat_timeout = timeout, stall_timeout = timeout, time_slice = ms,
   unyieldable_timeout = ms,
   max_message = integer(1024, MAX_MESSAGE), max_queue = integer(1024 * 1024, MAX_QUEUE),
-  max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = ms,
-  join_wait = wait, shutdown_timeout = ms, exit_when_replaced = boolean, shell = boolean,
+  max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = timeout,
+  join_wait = wait, shutdown_timeout = timeout, exit_when_replaced = boolean, shell = boolean,
   offload_threads = integer(1, MAX_THREADS), max_key_memory = integer(1024, MAX_KEY_MEMORY),
   max_segment = integer(MIN_SEGMENT, MAX_SEGMENT),
   tls = tls, status = status, zone = zone,
@@ -276,7 +285,8 @@ function node_options.complete(options)
     if type(k) ~= "string" or not CHECKS[k] then return wrong(key, "unknown option") end
     local expected = CHECKS[k](v)
     if expected then return wrong(key, expected) end
-    o[k] = (CHECKS[k] == ms or CHECKS[k] == wait) and math.min(v, FOREVER) or v
+    local is_time = CHECKS[k] == ms or CHECKS[k] == timeout or CHECKS[k] == wait
+    o[k] = is_time and math.min(v, FOREVER) or v
   end
   if o.name == nil then return wrong("name", "required") end
   if options.heartbeat_interval == nil then

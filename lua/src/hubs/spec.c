@@ -320,6 +320,8 @@ static const char *take_spec(lph_ctx *ctx, lua_State *L, int idx, ph_specs *spec
   return NULL;
 }
 
+static const char static_sleeps[] = "a static child cannot have sleep_after";
+
 int lph_specs_check_at(lph_ctx *ctx, lua_State *L, int seen, ph_specs *specs, ph_buf *scratch,
                        size_t index) {
   lph_spec_error e;
@@ -327,7 +329,7 @@ int lph_specs_check_at(lph_ctx *ctx, lua_State *L, int seen, ph_specs *specs, ph
   size_t id_len;
   const char *id = take_spec(ctx, L, lua_gettop(L), specs, scratch, &id_len, &s, &e);
   if (!id) return refuse_spec(L, &e, index);
-  if (s->sleep_after) wrong(&e, PH_ESPEC, "sleep_after", "a static child cannot have sleep_after");
+  if (s->sleep_after) wrong(&e, PH_ESPEC, "sleep_after", static_sleeps);
   ph_spec_unref(specs, s);
   if (e.err) return refuse_spec(L, &e, index);
   lua_pushvalue(L, -1);
@@ -356,6 +358,11 @@ int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph
   int at = lua_gettop(L);
   const char *id = take_spec(hub->ctx, L, at, specs, scratch, &id_len, &spec, &e);
   if (!id) return refuse_spec(L, &e, index);
+  if (list && spec->sleep_after) { /* a handler of child_data_alter has added it */
+    ph_spec_unref(specs, spec);
+    wrong(&e, PH_ESPEC, "sleep_after", static_sleeps);
+    return refuse_spec(L, &e, index);
+  }
   if (spec->durable && !may_be_durable(hub->h, id, id_len)) {
     ph_spec_unref(specs, spec);
     return lph_refuse(L, PH_EINCOMPATIBLE, "durable", "a durable child has one instance");

@@ -72,7 +72,6 @@ typedef struct start {
   ph_op *op;
   ph_bytes *metadata; /* of the child that is looked at */
   ph_buf scratch;
-  bool has_dropped_sleep; /* see drop_sleep_after */
 } start;
 
 /* The stack. SEEN: the ids, while they are checked; then the hub. */
@@ -121,22 +120,6 @@ static int metadata(lua_State *L, start *s) {
   return lph_child_metadata(s->ctx, L, S_METADATA, PH_ECONFIG, &s->scratch, &s->metadata, &given);
 }
 
-/* A handler may have added the field to the spec on the top, as it does for all other children. */
-static void drop_sleep_after(lua_State *L, start *s) {
-  lua_pushliteral(L, "sleep_after");
-  bool has_field = lua_rawget(L, -2) != LUA_TNIL;
-  lua_pop(L, 1);
-  if (!has_field) return;
-  lua_pushliteral(L, "sleep_after");
-  lua_pushnil(L);
-  lua_rawset(L, -3);
-  if (s->has_dropped_sleep) return;
-  s->has_dropped_sleep = true;
-  ph_logf(lph_env(s->ctx), PH_LOG_WARN,
-          "hub %s: a handler of child_data_alter sets sleep_after, which static children ignore",
-          s->hub->id);
-}
-
 static int add(lua_State *L, start *s) {
   if (!s->hub->h) return lph_error(L, PH_ENOTALIVE, NULL); /* it has ended since the last piece */
   for (size_t end = s->at + PIECE; s->at < end && s->at < s->count;) {
@@ -144,7 +127,6 @@ static int add(lua_State *L, start *s) {
     int refused = metadata(L, s);
     if (!refused) refused = lph_hook_alter(L, s->hub, &s->metadata, NULL, &s->scratch);
     if (refused) return refused;
-    if (s->hub->alters && lua_istable(L, -1)) drop_sleep_after(L, s);
     refused = lph_specs_add_at(L, s->hub, s->op, s->list, s->metadata, &s->scratch, s->at);
     if (refused) return refused;
   }

@@ -393,10 +393,8 @@ static int core_run(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ctx->ran = true;
   if (lua_gettop(L) == 0) lph_advise(L, "run_has_no_arguments", 0);
-  if (lua_gettop(L) == 1 && lua_isnil(L, 1)) {
-    lph_advise(L, "run_lacks_function", 0);
-    lua_settop(L, 0);
-  }
+  if (lua_gettop(L) == 1 && lua_isnil(L, 1))
+    luaL_argerror(L, 1, "function expected, got nil; to only serve processes, pass no argument");
   if (ctx->driving || ctx->cur != &ctx->main_task)
     return luaL_error(L, "phub.run: the loop runs already");
   lph_main_check(ctx, L);
