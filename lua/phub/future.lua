@@ -381,8 +381,20 @@ function future.any(list, timeout)
   return outcome(fut)
 end
 
--- For the core: see future.c there.
-core.future_class(Future, function(fut, value, second)
+-- A start has failed. Its future may still resolve, with a result that holds the errors.
+local function expect_read(fut, owner, failure)
+  unread.watch(fut, failure, "a start", owner)
+  watch(fut, function()
+    local make = fut.make
+    if not make then return end
+    function fut.make()
+      unread.note_read(fut)
+      return make()
+    end
+  end)
+end
+
+local function settle(fut, value, second)
   if fut.state then return tell(fut) end
   if second == nil then
     fut.value = value
@@ -393,6 +405,9 @@ core.future_class(Future, function(fut, value, second)
     return done(fut, "rejected")
   end
   done(fut, "resolved")
-end)
+end
+
+-- For the core: see future.c there.
+core.future_class(Future, settle, expect_read)
 
 return future

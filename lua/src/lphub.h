@@ -235,5 +235,7 @@ void lph_future_drop(lph_ctx *ctx, uint32_t future); /* will not be resolved; 0:
  * the number. Without memory it is done as soon as there is some: by `make` if arg is NULL, else
  * the future is rejected with PH_ENOMEM. */
 void lph_future_resolve(lph_ctx *ctx, uint32_t future, lua_CFunction make, void *arg);
+/* Before that, for a start that has failed: logs the text unless somebody reads the future. */
+void lph_future_expect_read(lph_ctx *ctx, uint32_t future, ph_pid owner, const char *failure);
 
 #endif

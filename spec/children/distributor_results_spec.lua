@@ -373,6 +373,31 @@ describe("the log", function()
     assert.matches(line, tostring(cluster:log()), 1, true)
   end)
 
+  it("names a failed start whose future nobody reads", function()
+    local cluster <close> = new_cluster(1, {})
+    cluster[1]:run(function()
+      local function fail(id, option)
+        return phub.start_child("h", { id = id, start = { "seat", "start", { "broken" } } }, { [option] = true })
+      end
+      local kept = { fail("kept", "awaitable"), fail("formatted", "async_wait") }
+      local late = fail("late", "awaitable")
+      assert(fail("read", "awaitable"):await().errors[1])
+      phub.process.sleep(1000)
+      assert(late:await().errors[1])
+      phub.process.sleep(10000)
+      assert(kept[1]:is_done())
+      phub.start_child("h", package.loaded.seat.spec "fine", { awaitable = true })
+      fail("left", "awaitable")
+    end)
+    cluster:sleep(100)
+    local ids = {}
+    for id in tostring(cluster:log()):gmatch "nobody has read the error: hub h: 1 of 1 [^\n]*; (%a+): broken" do
+      table.insert(ids, id)
+    end
+    table.sort(ids)
+    assert.same({ "formatted", "kept", "left" }, ids)
+  end)
+
   it("refuses a hub whose handler lets a static child sleep", function()
     assert.error_matches(function() new_cluster(1, { static = true, sleep_after = 1000 }):close() end,
       "a static child cannot have sleep_after")

@@ -36,16 +36,25 @@ local function report_later(failure, owner)
   report(failure)
 end
 
+--- Logs the error of a future that is about to be done, unless somebody reads it.
+---@param future phub.future.object
+---@param err any
+---@param origin string
+---@param owner phub.pid
+function unread.watch(future, err, origin, owner)
+  local failure = { err = err, origin = origin }
+  rawset(future, "unread", setmetatable({ failure = failure }, Mark))
+  failure.reporter = core.spawn_unheld(function() report_later(failure, owner) end)
+end
+
 --- Rejects the future, and logs the error unless somebody reads it.
 ---@param future phub.future.object
 ---@param err any
 ---@param origin string
 ---@param owner phub.pid
 function unread.reject(future, err, origin, owner)
-  local failure = { err = err, origin = origin }
-  rawset(future, "unread", setmetatable({ failure = failure }, Mark))
+  unread.watch(future, err, origin, owner)
   future:reject(err)
-  failure.reporter = core.spawn_unheld(function() report_later(failure, owner) end)
 end
 
 --- Somebody gets the error of this future, so it needs no log line.

@@ -111,6 +111,7 @@ typedef struct flight {
   lph_ctx *ctx;
   ph_op_kind kind;
   uint32_t future; /* 0: nobody wants to know */
+  ph_pid owner;    /* of the future */
   int form;
   bool quiet, redistribution;
   bool unless_there; /* a child that is there already is no failure for the log */
@@ -131,12 +132,25 @@ static void flight_free(flight *f) {
   ph_free(lph_env(f->ctx), f);
 }
 
+/* Logs what has failed. With a future, only if it is a start's, and nobody reads it. */
+static void report_failure(const flight *f) {
+  char text[LPH_FAILURE_TEXT];
+  const lph_result *r = f->result;
+  if (!r || f->quiet || lph_closing(f->ctx)) return;
+  if (f->future && (f->kind != PH_OP_START || !lph_result_rejects(r, LPH_AS_LIST))) return;
+  if (!lph_result_describe_failure(f->ctx, r, f->hub_id, f->unless_there, text)) return;
+  if (f->future)
+    lph_future_expect_read(f->ctx, f->future, f->owner, text);
+  else
+    ph_logf(lph_env(f->ctx), PH_LOG_WARN, "%s", text);
+}
+
 /* It has a result, or there was no memory for one. */
 static void answer(flight *f) {
   lph_ctx *ctx = f->ctx;
   lph_result *r = f->result;
   bool tell = !lph_closing(ctx);
-  if (tell && !f->future && !f->quiet && r) lph_result_log(ctx, r, f->hub_id, f->unless_there);
+  report_failure(f);
   if (tell && f->future)
     lph_result_resolve(ctx, f->future, r, f->form);
   else
@@ -194,6 +208,7 @@ static void rows_copied(lph_ctx *ctx, void *arg, lua_State *L, int status, int n
     answer(f);
     return;
   }
+  report_failure(f);
   lph_future_resolve(ctx, f->future, take_error, L);
   lph_result_free(ctx, f->result);
   flight_free(f);
@@ -227,6 +242,7 @@ static flight *flight_new(call *c, uint32_t future) {
   f->ctx = c->ctx;
   f->kind = kinds[c->form];
   f->future = future;
+  f->owner = lph_self(c->ctx);
   f->form = !o->formatted ? LPH_AS_RESULT : single ? LPH_AS_ENTRY : LPH_AS_LIST;
   f->quiet = o->quiet;
   f->unless_there = !o->op.check_existing;

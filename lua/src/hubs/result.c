@@ -207,19 +207,21 @@ static void describe_rest(const lph_result *r, const summary *s, char *out, size
     snprintf(out, size, ", but %zu of these run on other nodes", s->partial);
 }
 
-void lph_result_log(lph_ctx *ctx, const lph_result *r, const char *hub_id, bool unless_there) {
+bool lph_result_describe_failure(lph_ctx *ctx, const lph_result *r, const char *hub_id,
+                                 bool unless_there, char out[LPH_FAILURE_TEXT]) {
   char why[PH_REASON_TEXT], rest[100];
   summary s = summarise(r, unless_there);
   const row *w = s.first;
-  if (!w) return;
+  if (!w) return false;
   describe_rest(r, &s, rest, sizeof rest);
   const char *outcome = s.is_unknown ? "may not have started" : "did not start";
   if (r->kind != PH_OP_START) outcome = s.is_unknown ? "may not have stopped" : "did not stop";
-  ph_logf(lph_env(ctx), PH_LOG_WARN, "hub %s: %zu of %zu children %s%s%s; %.*s: %s%s%s", hub_id,
-          s.failed, s.children, outcome, s.partial ? " on every node" : "", rest,
-          (int)(w->id_len < 100 ? w->id_len : 100), w->id, w->err ? ph_err_code(w->err) : "",
-          w->err && w->reason ? ": " : "",
-          w->reason ? ph_reason_show(lph_sys(ctx), w->reason, why) : "");
+  snprintf(out, LPH_FAILURE_TEXT, "hub %s: %zu of %zu children %s%s%s; %.*s: %s%s%s", hub_id,
+           s.failed, s.children, outcome, s.partial ? " on every node" : "", rest,
+           (int)(w->id_len < 100 ? w->id_len : 100), w->id, w->err ? ph_err_code(w->err) : "",
+           w->err && w->reason ? ": " : "",
+           w->reason ? ph_reason_show(lph_sys(ctx), w->reason, why) : "");
+  return true;
 }
 
 /* ---- Tables ---------------------------------------------------------------------------------- */

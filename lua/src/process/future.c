@@ -3,16 +3,19 @@
 
 enum { FIELDS = 3 }; /* of a future: waiters, state, and value, err or make */
 
-static const char class_key = 0, settle_key = 0;
+static const char class_key = 0, settle_key = 0, expect_key = 0;
 
-/* future_class(Future, settle), from phub/future.lua: the metatable of all futures, and
- * settle(f, value, second), which resolves one with value; with nil and an error rejects it; with
- * something to call and true keeps that, to make a value for each await */
+/* future_class(Future, settle, expect_read), from phub/future.lua: the metatable of all futures,
+ * and settle(f, value, second), which resolves one with value; with nil and an error rejects it;
+ * with something to call and true keeps that, to make a value for each await; and the function
+ * behind lph_future_expect_read */
 static int future_class(lua_State *L) {
   lph_get(L);
   luaL_checktype(L, 1, LUA_TTABLE);
   luaL_checktype(L, 2, LUA_TFUNCTION);
-  lua_settop(L, 2);
+  luaL_checktype(L, 3, LUA_TFUNCTION);
+  lua_settop(L, 3);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &expect_key);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &settle_key);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &class_key);
   return 0;
@@ -95,6 +98,27 @@ void lph_future_resolve(lph_ctx *ctx, uint32_t future, lua_CFunction make, void 
   if (arg) make = make_nomem;
   if (!resolve(ctx, future, make, NULL))
     ctx->owed[ctx->owed_count++] = (struct lph_owed){future, make};
+}
+
+typedef struct expectation {
+  uint32_t slot;
+  ph_pid owner;
+  const char *failure;
+} expectation;
+
+static int expect_read(lua_State *L) {
+  const expectation *e = lua_touserdata(L, 1);
+  lua_rawgetp(L, LUA_REGISTRYINDEX, &expect_key);
+  lph_slot_push(lph_of(L), L, e->slot);
+  lph_push_pid(L, e->owner);
+  lua_pushstring(L, e->failure);
+  lua_call(L, 3, 0);
+  return 0;
+}
+
+void lph_future_expect_read(lph_ctx *ctx, uint32_t future, ph_pid owner, const char *failure) {
+  expectation e = {future, owner, failure};
+  (void)lph_protected(ctx, expect_read, &e); /* without memory, only the log line is lost */
 }
 
 bool lph_futures_settle(lph_ctx *ctx) {
