@@ -316,6 +316,16 @@ describe("what is legal, but hardly meant, gets a warning", function()
   warns("another timeout in seconds", "shutdown_timeout is in milliseconds", [[
     phub.stop(hub) phub.node.start { name = "a@127.0.0.1", shutdown_timeout = 30 } --!]])
 
+  it("a variable of a test that a node sets", function()
+    local _, lines, place = run [[
+      local cluster <close> = require "phub.testing".cluster { nodes = 1 }
+      local balance, cache
+      cluster[1]:run(function() balance = 1 end) --!
+      cluster[1]:run(function() cache = cache or {} return #cache end)]]
+    assert.equal(1, #lines)
+    assert.matches(place .. ": this function sets the upvalue 'balance'", lines[1], 1, true)
+  end)
+
   it("a call in place of the function of phub.run", function()
     local HEAD = 'local phub = require "phub"\nlocal function main() phub.process.spawn(os.exit, 0) end\n'
     local _, lines, place = run(HEAD .. "phub.run(main()) --!")

@@ -20,6 +20,25 @@ local function is_assertion()
   return false
 end
 
+-- Calls fn. Returns its results, and the name of a variable of the test that it has set in place of returning something.
+---@param fn function
+---@param ... any
+---@return table results
+---@return string? variable
+local function call_and_watch(fn, ...)
+  local unset = {}
+  for i = 1, type(fn) == "function" and debug.getinfo(fn, "u").nups or 0 do
+    if select(2, debug.getupvalue(fn, i)) == nil then table.insert(unset, i) end
+  end
+  local results = table.pack(fn(...))
+  if results.n > 0 then return results end
+  for _, i in ipairs(unset) do
+    local name, value = debug.getupvalue(fn, i)
+    if value ~= nil then return results, name end
+  end
+  return results
+end
+
 ---@param log fun(line: string)  for the log of the test
 ---@param halt fun()  the test has something to look at
 return function(log, halt)
@@ -59,19 +78,19 @@ return function(log, halt)
     last_run = run
     phub.process.spawn(function()
       run.results = table.pack(xpcall(function()
-        local results = table.pack((function(fn, ...) return fn(...) end)(
-          values.unpack(packed, asserts and spec_globals() or _G)))
-        return values.pack("result", table.unpack(results, 1, drops_results and 0 or results.n))
+        local results, variable = call_and_watch(values.unpack(packed, asserts and spec_globals() or _G))
+        if drops_results then return values.pack "result" end
+        return values.pack("result", table.unpack(results, 1, results.n)), variable
       end, failed))
       halt()
     end)
   end
 
-  --- nil: it has not ended. true and the results, or false and the error.
+  --- nil: it has not ended. true, the results and the variable of call_and_watch; or false and the error.
   function agent.take()
     local results = last_run.results
     if not results then return nil end
-    return results[1], results[2]
+    return results[1], results[2], results[3]
   end
 
   --- As a signal would: the node leaves, and ends.
