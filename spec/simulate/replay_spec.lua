@@ -23,7 +23,8 @@ describe("testing.replay", function()
     { "error: view: app.lua:1", box("", "allow = function(user) return user.roles.admin end") },
     { "error: view: app.lua:2", box "return '\\xff'" },
     { "error: unanswered: app.lua:2", box "while true do require 'phub.process'.sleep(1000) end" },
-    { "warning: logged: app.lua:2", box 'actor.every(3600000, "t") actor.after(1, "t")' .. "function Box:t() end" },
+    { "warning: logged: app.lua:2",
+      box 'actor.step("s", function() require "phub.http".request { url = "http://a.test", cancellable = true } end)' },
     { "error: rule: rules.lua:1: after box.go", box "self.n = 1",
       "return { always = { box = function(self) return self.n == 0 end } }" },
     { "error: rule: rules.lua:2: at_rest: ann1", box "self.n = 1", [[return { at_rest = function(world)
