@@ -36,6 +36,11 @@ local function declare()
     actor.step("effect", function() end)
     for i = 1, count do actor.after(60 * MINUTE, "idle", i) end
   end
+  function Box:plan_bookings(count)
+    self:fill("plain", 20)
+    actor.step("effect", function() end)
+    for i = 1, count do actor.after(1000 + i, "book", i) end
+  end
   function Box.swap(_, old, new)
     actor.cancel("idle", old)
     actor.after(60 * MINUTE, "idle", new)
@@ -120,6 +125,20 @@ describe("an actor that is full of rows", function()
       assert.equal(timer[1] == "every" and 2 or 1, #call("full", "get"))
     end)
   end
+
+  it("answers calls at once while many timers wait for room, and then runs them in order", function()
+    local cluster <close>, call = start()
+    local values = {}
+    assert(call("full", "plan_bookings", 20))
+    for value = 1, 20 do
+      values[value] = value
+      cluster:sleep(5000)
+      assert.same({}, call("full", "get"))
+    end
+    assert(call("full", "clear"))
+    cluster:sleep(MINUTE)
+    assert.same(values, call("full", "get"))
+  end)
 
   it("refuses instead of dropping kept rows for a collection that takes most of the room", function()
     local _ <close>, call = start()

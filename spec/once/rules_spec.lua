@@ -265,8 +265,8 @@ describe("exactly_once", function()
 
   rule("9: fails only the message if nothing has left its callback", {
     ["no rollback"] =
-      { "failure", "return roll_back(self, reason, self.exactly_once and run.by_id ~= false)", "return" },
-    ["a delayed restart"] = { "failure", "self.exactly_once and run.by_id ~= false)", "false)" },
+      { "failure", "return roll_back(self, reason, is_at_once)", "return" },
+    ["a delayed restart"] = { "failure", "self.exactly_once and run.by_id ~= false or", "false or" },
   }, function()
     local c <close> = start(function(code)
       function code.spoil(state)

@@ -139,7 +139,10 @@ local function fail(self, run, reason, refusal)
     report_failure(self, run, reason, refusal)
   end
   if run.after_failure then self:send_held(run.after_failure) end
-  if not run.was_empty then return roll_back(self, reason, self.exactly_once and run.by_id ~= false) end
+  -- A restart with a backoff would keep out the calls that could make room.
+  local awaits_room = run.message.timer and refusal and self.host.lacks_room(refusal)
+  local is_at_once = self.exactly_once and run.by_id ~= false or awaits_room
+  if not run.was_empty then return roll_back(self, reason, is_at_once) end
   local terminate = ending.begin(self, { reason = "normal" })
   self:save(ending.NO_STATE)
   terminate()
