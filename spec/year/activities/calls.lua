@@ -116,22 +116,55 @@ return {
   {
     name = "steps",
     has_only_actors = true,
-    passes = 3,
+    passes = 4,
     declare = function(app)
+      -- Each makes the step, and gives a function for the rest of the method, which finds the step's result.
+      local function fetch(id) return app.send(id .. " receipt") and id end
+      local styles = {
+        result = function(_, id)
+          local receipt = actor.step("receipt", function() return fetch(id) end)
+          return function() return receipt end
+        end,
+        ["local"] = function(_, id)
+          local receipt
+          actor.step("receipt", function() receipt = fetch(id) end)
+          return function() return receipt end
+        end,
+        ["local table"] = function(_, id)
+          local order = { receipts = {} }
+          actor.step("receipt", function() table.insert(order.receipts, fetch(id)) end)
+          return function() return order.receipts[1] end
+        end,
+        ["changed field"] = function(self, id)
+          self.receipts = {}
+          local receipts = self.receipts
+          actor.step("receipt", function() table.insert(receipts, fetch(id)) end)
+          return function() return receipts == self.receipts and table.remove(receipts) end
+        end,
+        ["replaced field"] = function(self, id)
+          self.receipts = {}
+          local former = self.receipts
+          actor.step("receipt", function() self.receipts = { fetch(id) } end)
+          return function() return not former[1] and table.remove(self.receipts) end
+        end,
+      }
+
       function app.Account:charge(id, options)
         app.send(id, options)
-        actor.step("receipt", function() app.send(id .. " receipt") end)
-        return self:note(id)
+        local find_receipt = styles[options and options.style or "result"](self, id)
+        app.send(id .. " confirmation", options and { delay = options.delay })
+        return self:note(find_receipt() or id .. " impossible: a replay has lost what a step has changed")
       end
     end,
     draw = function(random, settings)
       local account, failures = random:between(1, settings.accounts), random:pick { 0, 0, 1, 2 }
       return { account = account, failures = failures, has_key = random:one_in(2),
-        ms = random:around { 2, 200, 200, 1000, 5000 } }
+        ms = random:around { 2, 200, 200, 1000, 5000 },
+        style = random:pick { "result", "local", "local table", "changed field", "replaced field" } }
     end,
     run = function(event, given)
       local id = tostring(event.number)
-      local options = { failures = given.failures, delay = given.ms }
+      local options = { failures = given.failures, delay = given.ms, style = given.style }
       local ledger, service = event.life.ledger, event.life.service
       local log
       if given.has_key then

@@ -31,6 +31,14 @@ breakages.all = {
     failure = "impossible: drop %d+ came as",
   },
   {
+    name = "replay_skips_patch", -- what a step has changed is lost in a crash
+    file = "phub/once/effects/actions.lua",
+    right = "if outcome.patch then",
+    wrong = "if false then",
+    entry = "steps",
+    failure = "lost what a step has changed",
+  },
+  {
     name = "key_stores_full_outbox", -- a repetition gets the refusal again
     file = "phub/once/failure.lua",
     right = " and err == run.outbox_refusal then",
