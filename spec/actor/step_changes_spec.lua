@@ -7,6 +7,7 @@ local json = require "phub.json"
 local process = require "phub.process"
 local seed = require "spec.support.seed"
 local stage = require "spec.support.stage"
+local testing = require "phub.testing"
 
 local Wallet = actor "wallet"
 
@@ -160,6 +161,14 @@ describe("a step's local is set after a deploy that has", function()
       assert.equal(case[2], task:effects_at(20))
     end)
   end
+end)
+
+it("a stored patch is applied", function()
+  local SAMPLES = "spec/samples/step-patches/"
+  local cluster <close> = testing.cluster { nodes = 1, actors = SAMPLES .. "app.lua", from = SAMPLES .. "backup.phub" }
+  cluster:sleep(61000)
+  assert.same({ log = { "charged", "shipped" }, open = {}, basket = { "tea" }, receipt = '{"extras":{},"id":7}',
+    is_paid = true }, cluster[1]:run(function() return actor "order"(1):get() end))
 end)
 
 it("a crash changes no graph of tables that steps and the method edit in turn (seed " .. seed .. ")", function()
