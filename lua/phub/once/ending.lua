@@ -78,6 +78,8 @@ function ending.begin(self, ended)
   self.ended, self.is_cancelled = ended, nil
   self:put(instances.ENDED, ended)
   records.begin_removal(self)
+  if self.salt then self:put(instances.SALT, nil) end
+  self.salt = nil
   inbox.resolve_all(self, values.unanswered(ended.reason))
   ending.silence(self)
   if not ending.is_needed(self) then core.once_announce_end(ended.cause) end

@@ -40,7 +40,7 @@ function jobs.owner_id(job) return job.type .. ":" .. job.owner end
 ---@return string
 function jobs.new_id(instance)
   instance.ids = (instance.ids or 0) + 1
-  local mac = core.hmac_sha256(("<i8"):pack(once.seed()), instance.ids .. " " .. select(2, core.once_child()))
+  local mac = core.hmac_sha256(once.id_seed(), instance.ids .. " " .. select(2, core.once_child()))
   return ("%016x"):format(((">i8"):unpack(mac)))
 end
 

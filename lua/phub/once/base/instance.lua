@@ -36,6 +36,7 @@ local values = require "phub.once.base.values"
 ---@field address { hub: string, id: string }
 ---@field exactly_once boolean  false: a durable server that has been called with a key
 ---@field sleep_after? integer  of its spec
+---@field salt? phub.once.salt
 ---@field key_lifetime? integer  of its spec
 ---@field module table
 ---@field host phub.once.host
@@ -76,6 +77,7 @@ local instances = {}
 --- The first byte of a record's name. lua/src/hubs/once.c and core/hub know some of them.
 instances.JOURNAL, instances.ENTRY, instances.CAST, instances.RECEIPT = "J", "j", "o", "r"
 instances.KEY, instances.CLOCK, instances.ENDED, instances.CANCELLED = "k", "C", "E", "X"
+instances.SALT = "T"
 
 local RETRY_MS, TICK_MS, PARK_MS = 500, 1000, 5000
 
@@ -202,6 +204,7 @@ function instances.load()
   self.receipts = rawget(records, instances.RECEIPT) or {}
   self.clock, self.ended = records[instances.CLOCK][""], records[instances.ENDED][""]
   self.is_cancelled = records[instances.CANCELLED][""]
+  self.salt = records[instances.SALT][""]
   return self, records
 end
 

@@ -72,6 +72,7 @@ local runs = {}
 ---@field timer_facts? any[]  while rehearsals are on: see timers.recall
 ---@field unordered_loops? phub.once.unordered_loops
 ---@field outbox_refusal? phub.error  that one of its casts has raised
+---@field numbering? { counts: table<string, integer>, recorded: table<string, true> }  see stable_ids.lua
 ---@field answers? table<string, integer>  how often each request inside a step has been answered
 ---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass
 ---@field cast_targets? table<string, phub.once.queued_cast[]>  by values.address: the casts that a call has to send first

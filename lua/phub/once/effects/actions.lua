@@ -6,6 +6,7 @@ local changes = require "phub.once.replay.changes"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
 local dry = require "phub.once.base.dry"
+local entries = require "phub.once.replay.entries"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local outbox = require "phub.once.delivery.outbox"
@@ -16,6 +17,7 @@ local retries = require "phub.once.replay.retries"
 local rules = require "phub.once.replay.rules"
 local shutdown = require "phub.once.base.shutdown"
 local snapshots = require "phub.once.replay.snapshots"
+local stable_ids = require "phub.once.replay.stable_ids"
 local values = require "phub.once.base.values"
 local wrapped = require "phub.internal.wrapped"
 
@@ -52,9 +54,11 @@ local function entry_for(self, run, message, refusal)
   local entry, number = journal.next_entry(self, run, { kind = message.kind, id = id, hub = message.hub,
     child = values.id_of(message.to), body = message.body, refusal = refusal })
   if entry.refusal then error(core.copy(entry.refusal), 0) end
+  local is_new = entry.id == id
+  if is_new then stable_ids.name_message(self, run, entry) end
   message.id, message.origin = entry.id, message.origin or run.origin
   if message.kind == "call" then
-    message.is_unsent = entry.id == id
+    message.is_unsent = is_new
     message.awaits_restore = entry.awaits_restore
   end
   return entry, number
@@ -399,6 +403,7 @@ function actions.step(self, run, name, fn, request, options)
   end
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
+  if entry == new and entries.is_effect(new) then stable_ids.name_step(self, run, entry) end
   if entry.outcome then repeat_step(self, fn, entry.outcome) end
   local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
     take_step(self, run, number, fn, new, options)

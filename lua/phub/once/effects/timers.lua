@@ -6,6 +6,7 @@ local backpressure = require "phub.once.delivery.backpressure"
 local core = require "phub.core"
 local notes = require "phub.once.replay.notes"
 local rehearsal = require "phub.once.replay.rehearsal"
+local stable_ids = require "phub.once.replay.stable_ids"
 
 local timers = {}
 
@@ -63,6 +64,8 @@ function timers.change(self, run, change, ...)
   end
   if err then self:or_crash(error, err, 0) end
   run:add("timers", result)
+  local _, ms = ...
+  if not self.salt and type(ms) == "number" and ms > 0 then stable_ids.add_salt(self) end
   if run.message.timer then backpressure.note_timer(self, run, (...)) end
   return result
 end
