@@ -49,6 +49,17 @@ static int file_owner(lua_State *L) {
   return 2;
 }
 
+/* give_to_owner_of(directory, name) -> true; or nil and the cause. Root gives a file that it has
+ * written in another user's directory to that user. A symbolic link is not followed. */
+static int give_to_owner_of(lua_State *L) {
+  const char *directory = luaL_checkstring(L, 1);
+  const char *path = lua_pushfstring(L, "%s/%s", directory, luaL_checkstring(L, 2));
+  struct stat st;
+  bool ok = stat(directory, &st) == 0;
+  if (ok && geteuid() == 0 && st.st_uid != 0) ok = lchown(path, st.st_uid, st.st_gid) == 0;
+  return luaL_fileresult(L, ok, NULL);
+}
+
 /* read_from_terminal() replaces the exhausted standard input with the terminal, if there is one */
 static int read_from_terminal(lua_State *L) {
   (void)L;
@@ -205,6 +216,7 @@ static int is_port_taken(lua_State *L) {
 const luaL_Reg lph_system_functions[] = {{"is_port_taken", is_port_taken},
                                          {"real_path", real_path},
                                          {"file_owner", file_owner},
+                                         {"give_to_owner_of", give_to_owner_of},
                                          {"read_from_terminal", read_from_terminal},
                                          {"may_be_tmpfs_mount", may_be_tmpfs_mount},
                                          {"open_file", open_file},

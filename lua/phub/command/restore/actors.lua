@@ -38,6 +38,7 @@ local LEFT_OUT = { { "journal", "unfinished method" }, { "casts", "unsent cast" 
 local IS_SENT = { rows = true, summary = true, history = true, users = true }
 local EXISTS = "it exists: add --replace to overwrite it"
 local HAS_JOURNAL = "it has an open journal: wait for its method, or discard a suspended one with phub abandon"
+local OVERDUE = "the timer %s is overdue since %s: add --overdue to fire it at once, or --timers skip to leave it out"
 local WOULD_REVIVE = "%s of the backup may have been deleted or erased on purpose: %s\n" ..
   "give the ids of those that should return, or add --revive for all. --revive --dry-run lists them"
 
@@ -133,6 +134,16 @@ local function compare_timers(given, actor, ms)
   return objections[1] and table.concat(objections, "\n")
 end
 
+---@param given table
+---@param actor phub.restore.actor
+---@return string? obstacles  one on each line
+local function object_to_overdue(given, actor)
+  if given.overdue or given.timers == "skip" then return nil end
+  local lines = {}
+  for i, timer in ipairs(actor.overdue) do lines[i] = OVERDUE:format(timer.name, stuck.time_text(timer.due)) end
+  return lines[1] and table.concat(lines, "\n")
+end
+
 --- The missing actors that only their type has selected. Nothing shows which of them were deleted on purpose.
 ---@class phub.restore.unconfirmed
 ---@field count integer
@@ -205,7 +216,9 @@ local function consider(given, plan, child, ms)
   local actor = new_actor(given, child)
   actor.exists = facts.exists == true
   table.insert(plan.actors, actor)
-  return compare_timers(given, actor, ms), bulk.is_disconnected()
+  table.sort(actor.overdue, function(a, b) return a.due < b.due end)
+  local overdue, changed = object_to_overdue(given, actor), compare_timers(given, actor, ms)
+  return overdue and changed and overdue .. "\n" .. changed or overdue or changed, bulk.is_disconnected()
 end
 
 --- The next actors that fit into a bounded amount of memory, and at least one unless there is none.
@@ -292,7 +305,6 @@ local function describe(given, actor)
   if actor.exists then bulk.note "  replaces the present state, rows, history and timers, and cancels the tasks" end
   local left_out = listed(actor, LEFT_OUT, {})
   if left_out ~= "" then bulk.note("  left out: " .. left_out) end
-  table.sort(actor.overdue, function(a, b) return a.due < b.due end)
   for _, timer in ipairs(given.overdue and {} or actor.overdue) do
     local since = stuck.time_text(timer.due)
     bulk.note(("  the timer %s is overdue since %s, and is left out without --overdue"):format(timer.name, since))

@@ -262,6 +262,11 @@ local function run(given)
     if advice then out.complain(advice) end
     return code
   end
+  problem = target and target:give_to_owner()
+  if problem then
+    out.complain(problem)
+    return command.NO
+  end
   out.complain(sources.REPEATS)
   show_result(given, source, work)
   return command.DONE
