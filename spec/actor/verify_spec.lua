@@ -139,7 +139,7 @@ describe("phub verify", function()
     assert.matches("shelf:2", json.encode(body))
     local function restore() return run(node, "restore", file, "--replace", "--yes", "--only", "shelf:2") end
     assert.matches("`phub stop shelf:2`.*keys and receipts", (select(3, restore())))
-    assert.equal(0, (run(node, "stop", "shelf:2")))
+    assert.equal(0, (run(node, "stop", "shelf:2", "--yes")))
     assert.not_matches("damaged records", (select(2, run(node, "status"))))
     assert.equal(0, (restore()))
     assert.equal(0, (run(node, "backup", file)))

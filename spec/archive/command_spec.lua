@@ -54,7 +54,7 @@ describe("phub backup --archive", function()
       fill("a", 1)
       local good = take()
       fill("a", 1)
-      phub(0, "stop", "account:b")
+      phub(0, "stop", "account:b", "--yes")
       take()
       assert.is_true(good.bytes < base.bytes / 100)
       assert.same({ "archive" }, folders.names(dir .. "/.."))
@@ -69,7 +69,7 @@ describe("phub backup --archive", function()
       assert.matches("phub.sql may be repeated", phub(0, "restore", dir, "--time", good.time, "--storage", storage))
       serve(storage)
       assert.same({ 1101, 1100, 1100 }, { rows "a", rows "b", rows "c" })
-      phub(0, "stop", "account:a") -- Its start has another number than the first of each later batch.
+      phub(0, "stop", "account:a", "--yes") -- Its start has another number than the first of each later batch.
       assert.equal(1100, rows "b")
 
       serve(new_storage(kind, "third"))

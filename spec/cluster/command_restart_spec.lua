@@ -42,7 +42,7 @@ describe("the command phub", function()
     assert.equal("3\n", phub(0, "call", "n", "add"))
 
     assert.matches("a MODULE needs a FUNCTION", phub(2, "restart", "n", "spec.support.counter"))
-    assert.matches("\nits saved state is deleted", phub(0, "stop", "n"))
+    assert.matches("\nits saved state is deleted", phub(0, "stop", "n", "--yes"))
     assert.matches("no_child", phub(1, "restart", "n"))
   end)
 end)

@@ -256,7 +256,7 @@ describe("PostgreSQL as a storage", function()
     command(0, "state", "set", "s1", (line:gsub('"n":1', '"n":10')))
     assert.matches("11", command(0, "call", "s1", "add"))
     assert.matches("2", command(0, "call", "s2", "add"))
-    assert.matches("its saved state is deleted", command(0, "stop", "s3"))
+    assert.matches("its saved state is deleted", command(0, "stop", "s3", "--yes"))
     assert.matches("no such child", command(1, "state", "get", "s3"))
   end)
 

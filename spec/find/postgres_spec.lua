@@ -110,7 +110,7 @@ describe("find in PostgreSQL", function()
   it("follows phub state set, phub stop and phub state migrate", function()
     node:put { ann = { cost = 1 }, bob = { cost = 2 }, cy = { cost = 3 } }
     node:phub(0, "state", "set", "item:ann", '{"state": {"cost": 5}}')
-    node:phub(0, "stop", "item:cy")
+    node:phub(0, "stop", "item:cy", "--yes")
     assert.equal("bob ann", items.names(node:find { order = "cost" }))
     eventually(function() return sql "select count(*) from phub.child where owner <> 0" == "0" end)
     node:stop()

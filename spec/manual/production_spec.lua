@@ -123,7 +123,7 @@ describe("the set-up for production", function()
 
   local function undo_bad_script()
     local before = take_point()
-    run(1, "phub call wallet:1 deposit 100; phub call wallet:2 deposit 1; phub stop wallet:3\n" ..
+    run(1, "phub call wallet:1 deposit 100; phub call wallet:2 deposit 1; phub stop wallet:3 --yes\n" ..
       "phub each wallet balance=2 --delete --yes; phub call wallet:new deposit 1")
     run(1, (BLOCKS.find:gsub("14:0%d", { ["14:04"] = before, ["14:07"] = take_point() })))
     assert.equal("changed wallet:1\ndeleted wallet:2\ndeleted wallet:3\ncreated wallet:new\n",

@@ -1,10 +1,8 @@
 -- `phub forget`: gives up an absent node, and says first which states would go with it.
 local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
-local core = require "phub.core"
 local out = require "phub.command.base.print"
 
-local STDIN, STDERR = 0, 2
 local MAY_HAVE_MORE = "may have states that no running node knows of"
 
 -- The names that the user may have meant.
@@ -42,23 +40,15 @@ local function show_dry_run(given, copies)
   return loses_nothing and command.DONE or command.NO
 end
 
--- Only a person is asked. A script goes on, as it does if the copies cannot be counted.
----@param given table
----@param node phub.command.link
+--- What forgetting the node may lose, or nil.
+---@param name string
 ---@param copies? phub.inspect.last_copies
----@return integer? code  nil: go on
-local function confirm(given, node, copies)
-  if not copies or (copies.only == 0 and not copies.may_have_more) then return nil end
-  local warning = describe_only(given[1], copies)
-  local is_interactive = core.is_terminal(STDIN) and core.is_terminal(STDERR)
-  if given.yes or not is_interactive then
-    if copies.only > 0 and not given.json then out.complain(warning) end
-    return nil
-  end
-  if copies.only == 0 then warning = given[1] .. " " .. MAY_HAVE_MORE end
-  local err = bulk.keep_to_cluster(given, node)
-  if err then return command.failed(err) end
-  return not bulk.confirm(given, warning .. ". Forget the node, and lose what only it has?") and command.NO or nil
+---@param count_error? phub.error
+---@return string?
+local function risk_of(name, copies, count_error)
+  if not copies then return ("the states of %s cannot be counted (%s)"):format(name, tostring(count_error)) end
+  if copies.only > 0 then return describe_only(name, copies) end
+  return copies.may_have_more and name .. " " .. MAY_HAVE_MORE or nil
 end
 
 ---@param name string
@@ -83,8 +73,12 @@ local function run(given, node)
     if is_unknown and not is_named_by_state then return refuse_unknown(name, node) end
     return show_dry_run(given, copies)
   end
-  local refusal = confirm(given, node, copies)
-  if refusal then return refusal end
+  if count_error and count_error.code == "in_view" then return command.failed(count_error) end
+  local risk = risk_of(name, copies, count_error)
+  if risk and not bulk.get_consent(given, node, risk, "Forget the node, and lose what only it has?") then
+    return command.NO
+  end
+  if risk and given.yes and not given.json then out.complain(risk) end
   local ok, err = node:ask { "forget", name }
   if not ok then return command.failed(err) end
   if is_unknown then return refuse_unknown(name, node) end
@@ -96,8 +90,7 @@ return {
   notes = [[
 Use this for a node that will not come back under its name. If it does come back, it joins like any other node.
 Children that are waiting for the node's storage continue without any data that only this node had.
-If the node has the only copy of some states, the command says how many, and in a terminal asks for a confirmation.
-It also asks while children wait for the node's storage, because the count may then be too low.
+If the node has the only copy of some states, or may have, the command asks in a terminal, and elsewhere needs --yes.
 Exits with 1 if the node is still reachable, or if no node knows its name.]],
   arguments = "NODE",
   least = 1,

@@ -13,6 +13,7 @@ local bulk = {
   BAD_TIMEOUT = "--timeout: more than 0 and at most 1000 seconds expected",
 }
 
+local STDIN, STDERR = 0, 2
 local PROGRESS_MS, RETRY_MS = 1000, 200
 local OF_CLUSTER = { partitioned = true, not_alive = true, not_supported = true, storage_failed = true }
 local TRANSIENT = { noconnection = true, node_receive_timeout = true, timeout = true, partitioned = true, busy = true,
@@ -120,6 +121,21 @@ function bulk.keep_to_cluster(given, node)
   link.pin(cluster)
   given.cluster = cluster
   given.at = link.fallbacks(cluster, given.at)
+end
+
+--- For a command that would destroy a state: asks in a terminal, and elsewhere needs --yes.
+---@param given table
+---@param node phub.command.link
+---@param risk string
+---@param question string
+---@return boolean
+function bulk.get_consent(given, node, risk, question)
+  if given.yes then return true end
+  local is_interactive = core.is_terminal(STDIN) and core.is_terminal(STDERR)
+  local problem = not is_interactive and risk .. ". Add --yes to go ahead" or bulk.keep_to_cluster(given, node)
+  if not problem then return bulk.confirm(given, ("%s. %s"):format(risk, question)) end
+  out.complain(tostring(problem) .. "; nothing was changed")
+  return false
 end
 
 --- Repeats an attempt that is safe to repeat, for as long as it fails because of the cluster. If the command's own node
