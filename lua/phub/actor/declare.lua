@@ -25,6 +25,7 @@ local types = require "phub.actor.types"
 local unserved = require "phub.actor.base.unserved"
 require "phub.actor.hidden.erasures"
 require "phub.actor.hidden.lease" -- any node may have to run these hidden types
+require "phub.actor.hidden.unfinished_runs"
 require "phub.actor.observe.old_history" -- answers phub state migrate
 require "phub.actor.state.backfill" -- likewise
 

@@ -44,6 +44,7 @@ ask.handle("read_batch", function(...) return require "phub.actor.read_batches".
 ask.handle("call_actor", function(_, call) return require "phub.actor.command".call(call) end)
 ask.handle("overview", function(_, name) return require "phub.actor.overview".answer(name) end)
 ask.handle("repair_actor", function(_, ...) return require "phub.actor.repair".answer(...) end)
+ask.handle("unfinished_run", function(_, ...) return require "phub.actor.hidden.unfinished_runs".ask(...) end)
 ask.handle("matching_defaults", function() return {} end) -- that a find misses, as those of 0.9.0 do
 ask.handle("tail", function(...) return require "phub.actor.observe.tail".answer(...) end)
 ask.handle("actor_history", function(...) return require "phub.actor.observe.history".answer(...) end)

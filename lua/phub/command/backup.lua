@@ -1,7 +1,7 @@
 -- `phub backup`: writes one hub, as it is at one instant, to a file.
 local backup_session = require "phub.backup.client.session"
+local check_file_name = require "phub.command.base.check_file_name"
 local command = require "phub.command"
-local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.base.print"
 local take = require "phub.backup.client.take"
@@ -9,27 +9,6 @@ local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 
 local DEFAULT_TIMEOUT = "30"
-local NO_FILE = "the name of a regular file expected"
-local IS_STORAGE_FILE = { ["hub.db"] = true, ["hub.db-wal"] = true, ["hub.db-shm"] = true, lock = true }
-
--- The file replaces whatever has its name, even a device or a link such as /dev/stdout. The name is checked without
--- opening it, which would block on a FIFO.
----@param path string
----@return string? problem
-local function check_name(path)
-  local folder, name = path:match "^(.-)([^/]*)$"
-  if IS_STORAGE_FILE[name] then return "a node's storage uses this name; choose another" end
-  if name == "" or path == "-" then return NO_FILE end
-  local resolved, kind = core.real_path(path)
-  if not resolved then
-    local exists = os.rename(path, path) -- POSIX: changes nothing, and follows no link.
-    return exists and NO_FILE or nil
-  end
-  if kind ~= "file" then return NO_FILE end
-  local resolved_folder, resolved_name = resolved:match "^(.*/)(.*)$"
-  if resolved_name == name and core.real_path(resolved_folder) == core.real_path(folder .. ".") then return nil end
-  return "this is a symbolic link; give the name of the file itself"
-end
 
 ---@param summary phub.backup.summary
 ---@param prints_json? boolean
@@ -51,7 +30,7 @@ local function run(given, link)
   local path, seconds = given[1], tonumber(given.timeout or DEFAULT_TIMEOUT)
   if not seconds or seconds < 0 then return command.misused "--timeout: a number of seconds expected" end
   if given.archive then return require "phub.command.archive.archiver"(given, link, seconds * 1000) end
-  local objection = check_name(path)
+  local objection = check_file_name(path)
   if objection then return command.misused(("%s: %s"):format(path, objection)) end
   local summary, err = take.file(link, path, { hub = given.hub, timeout_ms = seconds * 1000, is_kept = true })
   if not summary then

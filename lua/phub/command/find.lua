@@ -3,6 +3,7 @@ local conditions = require "phub.command.base.conditions"
 local csv = require "phub.command.base.csv"
 local fields = require "phub.find.fields"
 local json = require "phub.inspect.json"
+local misses = require "phub.command.base.misses"
 local out = require "phub.command.base.print"
 local pages = require "phub.command.base.pages"
 local spelling = require "phub.internal.spelling"
@@ -64,15 +65,33 @@ end
 local function explain_empty(given, node)
   local declared = given[2] and node:ask { "actor_fields", given[1] }
   for i = 2, #given do
-    local field, operator, word = conditions.split(given[i])
-    if operator == "=" and word:find "^=" then
-      out.complain(("warning: %s looks for the text %q: write FIELD=VALUE with one ="):format(given[i], word))
-    elseif declared and not declared[field] then
+    local field = conditions.split(given[i])
+    if declared and not declared[field] then
       local closest = spelling.closest(field, declared)
       local question = closest and (": did you mean %s?"):format(closest) or ""
       out.complain(("warning: the type %s declares no field %s%s"):format(given[1], field, question))
     end
   end
+end
+
+--- An answer is incomplete if its conditions have certainly missed actors.
+---@param given table
+---@param node phub.command.link
+---@param ms number
+---@param is_empty boolean
+---@return integer?
+local function report_misses(given, node, ms, is_empty)
+  if is_empty then explain_empty(given, node) end
+  local err
+  local function first_row(wanted)
+    local row
+    err = err or select(2, pages.read(node, wanted, 1, ms, function(rows) row = rows[1] end))
+    return row
+  end
+  local found = misses.find(first_row, given[1], { table.unpack(given, 2) }, is_empty)
+  for _, text in ipairs(found.certain) do out.complain(text) end
+  if err then return command.failed(err) end
+  return found.certain[1] and command.NO
 end
 
 ---@param given table
@@ -83,8 +102,8 @@ end
 local function print_count(given, node, plan, ms)
   local count, err = pages.count(node, plan, ms)
   if not count then return command.failed(err --[[@as phub.error]]) end
-  if count == 0 then explain_empty(given, node) end
   out.line(tostring(count))
+  return report_misses(given, node, ms, count == 0)
 end
 
 ---@param given table
@@ -118,8 +137,8 @@ local function run(given, node)
   end
   err = select(2, pages.read(node, plan, most, seconds * 1000, take))
   if err then return command.failed(err) end
-  if is_empty then explain_empty(given, node) end
-  if not given.json then return print_table(all, wanted.select or columns_of(all), given.csv) end
+  local code = not given.json and print_table(all, wanted.select or columns_of(all), given.csv)
+  return code or report_misses(given, node, seconds * 1000, is_empty)
 end
 
 return {

@@ -1,6 +1,7 @@
 -- `phub each`: calls a method of the actors that a query finds or that are named, or deletes them.
 local actor_ids = require "phub.command.base.actor_ids"
 local bulk = require "phub.command.base.bulk"
+local check_file_name = require "phub.command.base.check_file_name"
 local clusters = require "phub.command.base.clusters"
 local command = require "phub.command"
 local conditions = require "phub.command.base.conditions"
@@ -10,6 +11,7 @@ local link = require "phub.command.base.link"
 local lists = require "phub.command.each.list"
 local method = require "phub.command.base.method"
 local out = require "phub.command.base.print"
+local repeats = require "phub.command.each.repeats"
 local selection = require "phub.command.each.selection"
 local shell_word = require "phub.internal.shell_word"
 local work = require "phub.command.each.work"
@@ -38,12 +40,14 @@ local function check(given)
   if not concurrency_of(given) then return ("--concurrency: 1 to %d expected"):format(MAX_CONCURRENCY) end
   if not bulk.timeout_of(given) then return bulk.BAD_TIMEOUT end
   if given.resume then
-    local has_plan = given[1] or given.call or given.delete or given.erase or given.file
+    local has_plan = given[1] or given.call or given.delete or given.erase or given.file or given.again
     return has_plan and "--resume takes the actors and the action from its file" or nil
   end
   if not given[1] then return "too few arguments: TYPE expected, before --call" end
   if (given.call ~= nil) == (given.delete ~= nil) then return "either --call METHOD or --delete expected" end
   if given.erase and not given.delete then return "--erase needs --delete" end
+  local objection = given.file and check_file_name(given.file)
+  if objection then return ("--file %s: %s"):format(given.file, objection) end
   if given.file and core.real_path(given.file) then return given.file .. " exists: continue it with --resume" end
   return check_ids(given)
 end
@@ -87,12 +91,20 @@ local function report(given, job, failures)
   return counts.open + counts.refused > 0 and command.NO or command.DONE
 end
 
+local function default_name(key) return ("phub-each-%s.txt"):format(key) end
+
 local function perform(session, job)
   local file <close>, problem = io.open(job.path, "rb")
   problem = problem or jobs.open(job)
   if not file or problem then return fail(problem) end
   local _ <close> = job.file
-  return report(session.given, job, work.perform(session, job, jobs.open_items(job, file)))
+  local code = report(session.given, job, work.perform(session, job, jobs.open_items(job, file)))
+  problem = job.counts.open == 0 and repeats.close(session, job)
+  if problem then
+    return fail(("the end of the run is not recorded (%s); %s"):format(problem, resume_hint(session.given, job)))
+  end
+  if code == command.DONE and job.path:match "[^/]*$" == default_name(job.key) then os.remove(job.path) end
+  return code
 end
 
 -- A node that was starting when the command connected has had no id yet, so this asks again.
@@ -155,24 +167,31 @@ end
 local function begin(session)
   local given = session.given
   local key = ("%016x"):format(((">i8"):unpack(core.random_bytes(8))))
-  local path = given.file or ("phub-each-%s.txt"):format(key)
+  local path = given.file or default_name(key)
+  local digest = given.call and repeats.digest_of(given)
+  local problem = repeats.check(session, digest)
+  if problem then return fail(problem) end
   local list <close> = lists.new(path)
   local failure = select_actors(session, list)
   if failure then return failure end
   local job = jobs.new(path, key, given.call, list.count)
   job.erases = given.erase
+  job.digest = digest
   if list.count == 0 then return report(given, job, {}) end
-  local problem = keep_to_cluster_of(session, job)
+  problem = keep_to_cluster_of(session, job)
   if problem then return fail(problem) end
   if not confirm(given, job, list:items()) then return command.NO end
   job.cluster = given.cluster
   job.time = os.time()
   problem = jobs.create(job, list)
   if problem then return fail(problem .. "; nothing was changed. Choose another place with --file") end
+  problem = repeats.open(session, job)
+  if problem then
+    os.remove(job.path)
+    return fail(problem)
+  end
   bulk.note("if this is interrupted, " .. resume_hint(given, job))
-  local code = perform(session, job)
-  if code == command.DONE and not given.file then os.remove(job.path) end
-  return code
+  return perform(session, job)
 end
 
 return {
@@ -184,7 +203,7 @@ Shows how many actors match, and asks. It creates no actor, and deletes none tha
 With ids, it acts on just these actors, and --erase also reaches one that is deleted already.
   phub each customer:ann --delete --erase
 The ids and the progress are saved in a file. For 24 hours, --resume continues from it without a second effect, and
-repeats the calls that have raised an error.]],
+repeats the calls that have raised an error. Until then, the same line is refused while that run is unfinished.]],
   arguments = "(TYPE [FIELD=VALUE ...] | ID...) (--call METHOD [ARG...] | --delete [--erase])",
   most = math.maxinteger,
   check = check,
@@ -197,6 +216,7 @@ repeats the calls that have raised an error.]],
     yes = bulk.YES,
     file = { value = "FILE", help = "keep the progress here (default: phub-each-KEY.txt, removed after a success)" },
     resume = { value = "FILE", help = "continue from this file" },
+    again = { help = "call every actor again, although the same line has an unfinished run" },
     concurrency = { value = "N", help = ("act on so many actors at a time (default: %d)"):format(bulk.CONCURRENCY) },
     timeout = bulk.TIMEOUT,
   },

@@ -22,6 +22,7 @@ local jobs = {}
 ---@field time integer  of the confirmation, as os.time
 ---@field cluster? phub.cluster_identity  nil in a file of 0.5.0, which ignores that line
 ---@field call? string[]  the method and its arguments; nil: the job deletes
+---@field digest? string  of the command line of a call (repeats.lua)
 ---@field erases? boolean  its line replaces that of a deletion, so 0.5.0 refuses the file
 ---@field counts table<string, integer>  `total`, `open`, and those of the final outcomes
 ---@field progress phub.each.progress  of earlier commands
@@ -82,6 +83,7 @@ local function write_plan(target, job, list)
   local cluster = assert(job.cluster)
   table.insert(lines, line_of("cluster", cluster.id or NONE, cluster.location or NONE, table.unpack(cluster.nodes)))
   table.insert(lines, line_of("locations", table.unpack(cluster.member_locations or {})))
+  if job.digest then table.insert(lines, line_of("digest", job.digest)) end
   local deletion = job.erases and "erase" or "delete"
   table.insert(lines, job.call and line_of("call", table.unpack(job.call)) or line_of(deletion))
   job.checksum = 0
@@ -186,6 +188,7 @@ local function parse(path, file)
   local job = jobs.new(path, plan.key[1], plan.call, total)
   job.time = time
   job.checksum = checksum
+  job.digest = plan.digest and plan.digest[1]
   job.erases = plan.erase ~= nil
   job.cluster = plan.cluster and cluster_of(plan.cluster, plan.locations)
   job.progress = outcomes

@@ -1,11 +1,12 @@
--- Lists the actors on which `phub each` is to act, and warns of those that its conditions may miss. Wakes no actor.
+-- Lists the actors on which `phub each` is to act, and refuses if its conditions miss some. Wakes no actor.
 local bulk = require "phub.command.base.bulk"
 local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local find_pages = require "phub.find.pages"
-local misses = require "phub.command.each.misses"
+local misses = require "phub.command.base.misses"
 local out = require "phub.command.base.print"
 local pages = require "phub.command.base.pages"
+local query = require "phub.find.query"
 local work = require "phub.command.each.work"
 
 local selection = {}
@@ -15,6 +16,10 @@ local selection = {}
 local PAGE_MS, ANSWER_MS = 60000, 5000
 
 local function warn(text) out.complain("warning: " .. text) end
+
+local function refusal(texts)
+  return core.error("invalid_argument", table.concat(texts, ". ") .. "; nothing was changed")
+end
 
 local function ask(session, question, ms)
   return bulk.persist(session.given, session.ms, function(node) return node:ask(question, ms) end)
@@ -111,7 +116,14 @@ local function select_undeclared(session, plan, words, list, no_type)
   local seen, err = list_children(session, is_wanted, sink)
   if not seen then return err end
   if seen == 0 then return no_type end
-  for _, reading in ipairs(misses.other_readings(words)) do warn(reading.advice) end
+  for _, reading in ipairs(misses.other_readings(words)) do
+    local other = query.plan(plan.type, { where = reading.where, select = {} })
+    local function refuse(items)
+      return items[1] and refusal { ("%s is missed: %s"):format(items[1].id, reading.advice) }
+    end
+    if other then err = select(2, list_children(session, is_wanted, with_lives(session, refuse, other))) end
+    if err then return err end
+  end
 end
 
 -- The actors that match only by a default which they have not stored, and that a node of 0.9.0 does not find. A field that
@@ -172,21 +184,18 @@ end
 ---@param plan phub.find.plan
 ---@param words string[]
 ---@param is_empty boolean  no actor has matched
----@return string[]?, phub.error?
+---@return phub.each.misses?, phub.error?
 local function explain_misses(session, plan, words, is_empty)
   return bulk.persist(session.given, session.ms, function(node)
-    local texts, err = {}, nil
+    local err
     local function first_row(wanted)
       local row
       err = err or select(2, pages.read(node, wanted, 1, PAGE_MS, function(rows) row = rows[1] end))
       return row
     end
-    misses.add_other_types(first_row, plan.type, words, texts)
-    if is_empty then
-      misses.add_foreign_syntax(words, texts)
-      misses.add_unknown_fields(first_row, plan, texts)
-    end
-    return texts, err
+    local found = misses.find(first_row, plan.type, words, is_empty)
+    if is_empty then misses.add_unknown_fields(first_row, plan, found.guessed) end
+    return found, err
   end)
 end
 
@@ -203,9 +212,10 @@ function selection.fill(session, plan, words, list)
   if call and not problem then problem = select(2, work.check_call(session, plan.type, call)) end
   problem = problem or select_declared(session, plan, list)
   if problem or not words[1] then return problem end
-  local texts, failure = explain_misses(session, plan, words, list.count == 0)
-  if not texts then warn("the search for actors that the conditions miss has failed: " .. tostring(failure)) end
-  for _, text in ipairs(texts or {}) do warn(text) end
+  local found, failure = explain_misses(session, plan, words, list.count == 0)
+  if not found then return failure end
+  for _, text in ipairs(found.guessed) do warn(text) end
+  return found.certain[1] and refusal(found.certain)
 end
 
 --- An id of which nothing is stored stays in the list, and counts as no longer there.

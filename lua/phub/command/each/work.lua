@@ -15,6 +15,8 @@ local LIFETIME_S = 24 * 3600
 local MARGIN_S = 3600 -- by which the keys outlive a job, for calls that are under way and clocks that differ
 local ANSWER_MS = 5000
 
+work.LIFETIME_S = LIFETIME_S
+
 --- Sends a request of phub.actor.repair.
 ---@param session phub.each.session
 ---@param ... any

@@ -1,4 +1,4 @@
--- Explains why the conditions of `phub each` may miss actors that the operator means.
+-- Finds out whether the conditions of `phub each` or `phub find` miss actors that the operator means.
 local conditions = require "phub.command.base.conditions"
 local json = require "phub.inspect.json"
 local query = require "phub.find.query"
@@ -7,7 +7,11 @@ local misses = {}
 
 ---@alias phub.each.first_row fun(plan: phub.find.plan): phub.find.row?
 
----@class phub.each.reading  the conditions on one field, with the other type that their words could have
+---@class phub.each.misses
+---@field certain string[]  for which the command fails
+---@field guessed string[]  warnings
+
+---@class phub.each.reading  the conditions, with the other type that the words for one field could have
 ---@field field string
 ---@field where table
 ---@field advice string
@@ -24,14 +28,14 @@ local function other_spelling(word)
   if value:find "^[+-]?%d+$" then return json.encode(tonumber(value)) end -- JSON has neither 007 nor +7
 end
 
---- For the conditions whose values look like numbers or booleans.
+--- For the conditions whose values look like numbers or booleans. A word in double quotes has said its type.
 ---@param words string[]  valid conditions
 ---@return phub.each.reading[]
 function misses.other_readings(words)
   local readings, spellings = {}, {}
   for _, condition in ipairs(words) do
     local field, operator, word = conditions.split(condition)
-    local other = other_spelling(word)
+    local other = not word:find '^"' and other_spelling(word)
     if other then
       local kind, other_kind = KINDS[type(conditions.value_of(word))], KINDS[type(conditions.value_of(other))]
       local advice = ("%s matches only %s; for %s, write '%s%s%s'")
@@ -40,8 +44,14 @@ function misses.other_readings(words)
     end
     table.insert(spellings, field .. operator .. (other or word))
   end
-  local where = assert(conditions.parse(spellings))
-  for _, reading in ipairs(readings) do reading.where = { [reading.field] = where[reading.field] } end
+  local respelt = assert(conditions.parse(spellings))
+  for _, reading in ipairs(readings) do
+    reading.where = assert(conditions.parse(words))
+    reading.where[reading.field] = respelt[reading.field]
+  end
+  if readings[2] then -- an actor may have the other type in all of these fields
+    table.insert(readings, { field = readings[1].field, advice = readings[1].advice, where = respelt })
+  end
   return readings
 end
 
@@ -49,35 +59,48 @@ end
 ---@param first_row phub.each.first_row
 ---@param type_name string
 ---@param words string[]
----@param texts string[]  to which this function and the next two append
-function misses.add_other_types(first_row, type_name, words, texts)
+---@param found phub.each.misses
+local function add_other_types(first_row, type_name, words, found)
   for _, reading in ipairs(misses.other_readings(words)) do
     local plan = query.plan(type_name, { where = reading.where, select = { reading.field } })
     local row = plan and first_row(plan)
     if row then
       local value = json.encode(row.fields[reading.field])
-      table.insert(texts, ("%s:%s has the %s %s, but %s"):format(type_name, row.name, reading.field, value,
-        reading.advice))
+      local is_certain = other_spelling(value) ~= nil -- a range of texts also has those that are no numbers
+      table.insert(is_certain and found.certain or found.guessed, ("%s:%s has the %s %s, but %s")
+        :format(type_name, row.name, reading.field, value, reading.advice))
     end
   end
 end
 
 --- The habits of other languages, which are plain text here.
 ---@param words string[]
----@param texts string[]
-function misses.add_foreign_syntax(words, texts)
+---@param found phub.each.misses
+local function add_foreign_syntax(words, found)
   for _, condition in ipairs(words) do
     local field, operator, word = conditions.split(condition)
     local meant = word:match "^=(.+)$" or word:match "^'(.+)'$"
     local fact = ("%s compares with the text %s"):format(condition, json.string(word))
     if meant then
-      table.insert(texts, ("%s; write %s%s%s"):format(fact, field, operator, meant))
+      table.insert(found.certain, ("%s; write %s%s%s"):format(fact, field, operator, meant))
     elseif word == "null" or word == "nil" then
-      table.insert(texts, fact .. "; no condition matches an absent field")
+      table.insert(found.certain, fact .. "; no condition matches an absent field")
     elseif word:find "[*,|]" then
-      table.insert(texts, fact .. "; conditions have neither patterns nor lists")
+      table.insert(found.guessed, fact .. "; conditions have neither patterns nor lists")
     end
   end
+end
+
+---@param first_row phub.each.first_row
+---@param type_name string
+---@param words string[]
+---@param is_empty boolean  no actor has matched
+---@return phub.each.misses
+function misses.find(first_row, type_name, words, is_empty)
+  local found = { certain = {}, guessed = {} }
+  add_other_types(first_row, type_name, words, found)
+  if is_empty then add_foreign_syntax(words, found) end
+  return found
 end
 
 --- Fields that no actor has. An absent value sorts before all others.
