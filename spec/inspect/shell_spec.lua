@@ -72,7 +72,7 @@ describe("in a node with --shell,", function()
     assert.same({ 0, "3\n", "" }, pipe '#"abc"')
     assert.same({ 1, "1\n", "shell:3: stop\n" }, pipe '#!lua\nprint(1)\nerror "stop"\nprint(3)\n')
     assert.same({ 1, "" }, { table.unpack(pipe "print(1)\nif then\n", 1, 2) })
-    assert.matches("larger than 16 MiB", (select(3, redirect "</dev/zero")))
+    assert.matches("larger than max_message", (select(3, redirect "</dev/zero")))
   end)
 
   it("an input ends when its output cannot be written", function()

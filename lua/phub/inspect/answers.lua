@@ -292,6 +292,7 @@ local questions = {
   backup = function(...) return require "phub.backup.node"(...) end,
   expect_point = function(_, ...) return require "phub.backup.node.deadline".set(...) end,
   expect_point_here = function(_, ...) return require "phub.backup.node.deadline".set_here(...) end,
+  max_message = function() return require "phub.internal.node_options".in_force.max_message end,
   state_ids = function(_, hub_id, part) return states.ids(hub_id, part) end,
   states = function(say, hub_id, ids, ms) return states.read(hub_id, ids, ms, say) end,
   states_here = function(say, hub_id, ids, ms, extent) return states.read_here(hub_id, ids, ms, say, extent) end,

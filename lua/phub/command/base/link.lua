@@ -12,6 +12,7 @@ local settings = require "phub.command.base.settings"
 local link = {}
 
 local CONNECT_MS, ANSWER_MS = 5000, 10000
+local DEFAULT_MAX_MESSAGE = 64 << 20
 local NO_NODE = "no node of this user runs on this host; --at or PHUB_NODE says which one to ask"
 
 local current ---@type phub.command.link?  the last one that was opened
@@ -149,6 +150,7 @@ end
 ---@class phub.command.link
 ---@field node string
 ---@field ask fun(self: phub.command.link, question: table, timeout?: number, each?: function): any, phub.error?
+---@field max_message fun(self: phub.command.link): integer
 
 --- Puts a question of phub/inspect/answers.lua or phub/inspect/control.lua to the node.
 ---@param question table
@@ -159,6 +161,10 @@ end
 function link:ask(question, timeout, each)
   return ask.node(self.node, question, timeout or ANSWER_MS, each)
 end
+
+--- A node closes the link at a larger question. One of 0.9.0 does not name its limit.
+---@return integer
+function link:max_message() return self:ask { "max_message" } or DEFAULT_MAX_MESSAGE end
 
 ---@param node phub.command.link
 ---@param with_members? boolean  also asks for `member_locations`

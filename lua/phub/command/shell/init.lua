@@ -9,7 +9,6 @@ local terminal = require "phub.command.shell.terminal"
 local INTERRUPTED_CODE = 130 -- as after SIGINT
 local CHECK_MS = 50 -- for Ctrl-C
 local READ_MS = 86400000 -- an input may block its node, and a lost connection is noticed anyway
-local MAX_SCRIPT_BYTES = 16 << 20
 local MODULES = { phub = "phub", process = "phub.process", gen_server = "phub.gen_server" }
 local LEAVES = { exit = true, quit = true, ["os.exit()"] = true }
 
@@ -129,10 +128,11 @@ end
 --- A script is one chunk, so its locals last, and a syntax error comes before any effect.
 ---@return integer
 function Client:run_script()
-  local text = terminal.read_all(MAX_SCRIPT_BYTES, self:giving_up())
+  local most = self.node:max_message()
+  local text = terminal.read_all(most, self:giving_up())
   if not text then return self:report(self.lost and "lost" or "interrupted") end
-  if #text > MAX_SCRIPT_BYTES then
-    return self:report("error", ("the script is larger than %d MiB, and has not run"):format(MAX_SCRIPT_BYTES >> 20))
+  if #text > most then
+    return self:report("error", ("the script is larger than max_message (%d bytes), and has not run"):format(most))
   end
   return self:run_all { (encoding.decode(text):gsub("^#![^\n]*", "")) }
 end

@@ -2,17 +2,22 @@
 local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
+local edits = require "phub.command.state.edits"
 local out = require "phub.command.base.print"
 
 local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
 local ENDED = "E"      -- the record of a child that stays only for its keys or messages
 local RETRY_MS = 1000  -- the timeout of an export, once a state could not be read
+local ROWS_BYTES = 64 << 20 -- of an actor. Those that the input leaves unchanged are not sent
+local INPUT_FACTOR = 3 -- JSON is larger than the packed state
+local READ_BYTES = 1 << 20
 
 ---@class phub.command.state.session
 ---@field node phub.command.link
 ---@field hub string
 ---@field ms number  the timeout
 ---@field given table
+---@field max_message? integer  of the node, for `set`
 
 ---@param id string
 ---@param err phub.error
@@ -123,18 +128,44 @@ local HINTS = {
   node_receive_timeout = "the state may have been replaced",
 }
 
+local function too_large(session)
+  local text = "the state is larger than max_message of %s (%d bytes); nothing was replaced"
+  return core.error("too_large", text:format(session.node.node, session.max_message))
+end
+
+--- Stops once it has more than `most` bytes.
+---@param most integer
+---@return string
+local function read_input(most)
+  local parts = {}
+  for part in io.stdin:lines(READ_BYTES) do
+    table.insert(parts, part)
+    if #parts * READ_BYTES > most + READ_BYTES then break end
+  end
+  return table.concat(parts)
+end
+
+-- A node closes the link at a message beyond its limit.
 local function replace(session, id, change)
+  if #change.packed + #(change.rows or "") > session.max_message then return nil, too_large(session) end
   return session.node:ask({ "set_state", session.hub, id, change, session.ms }, session.ms + ANSWER_MS)
+end
+
+---@param session phub.command.state.session
+---@param id string
+---@return table?  the saved state, unpacked
+---@return phub.error?
+local function read_saved(session, id)
+  local packed, err = read_whole(session, id)
+  if not packed then return nil, err end
+  return core.state_unpack(packed)
 end
 
 -- Only the rows that differ are sent, so the change depends on the revision that they were compared with.
 local function replace_with_rows(session, id, change)
   local deadline, rows, revision = core.now() + session.ms, change.rows, change.revision
   while true do
-    local packed, err = read_whole(session, id)
-    if not packed then return nil, err end
-    local saved
-    saved, err = core.state_unpack(packed)
+    local saved, err = read_saved(session, id)
     if not saved then return nil, err end
     local changed, problem
     change.rows, problem = require "phub.command.state.rows".changes(saved, rows, change.version or saved.version)
@@ -148,49 +179,39 @@ local function replace_with_rows(session, id, change)
   end
 end
 
--- An interval moves on by itself, and an infinite time is a tag in the input.
-local function is_same_timer(given, saved)
-  if type(given) ~= "table" or not saved then return false end
-  local field = (saved.every or given.every) and "every" or "due"
-  if saved[field] == math.huge then return type(given[field]) == "table" end
-  return given[field] == saved[field]
-end
-
--- The names of the timers that the input adds, changes or lacks; nil if the saved ones cannot be read.
-local function differing_timers(session, id, timers)
-  local saved
-  session.node:ask({ "states", session.hub, { id }, session.ms }, session.ms + ANSWER_MS, function(entries)
-    saved = entries[1].packed and core.state_unpack(entries[1].packed)
-  end)
-  if not saved or type(timers) ~= "table" then return nil end
-  local names = {}
-  for name, timer in pairs(timers) do
-    if not is_same_timer(timer, saved.timers[name]) then table.insert(names, tostring(name)) end
+--- Refuses an input that cannot be obeyed, or that a tool has damaged.
+---@param session phub.command.state.session
+---@param id string
+---@param change phub.states.change
+---@return phub.error?
+local function check_edit(session, id, change)
+  local numbers = not session.given.force and edits.large_numbers(core.state_unpack(change.packed).state, change.rows)
+  if change.timers == nil and not numbers then return nil end
+  local saved, err = read_saved(session, id)
+  if not saved then return err end
+  local is_outdated = change.revision and change.revision ~= saved.revision -- which the node reports
+  local problem = not is_outdated and edits.check_timers(change.timers, saved.timers)
+  if numbers and not problem then
+    local rows = change.rows and saved.summary and require "phub.command.state.rows".field(saved)
+    problem = edits.check_numbers(numbers, edits.large_numbers(saved.state, rows))
   end
-  for name in pairs(saved.timers) do
-    if timers[name] == nil then table.insert(names, name) end
-  end
-  table.sort(names)
-  return names
-end
-
-local function warn_of_timers(id, names)
-  if names and not names[1] then return end
-  local detail = names and ", and these differ: " .. table.concat(names, ", ") or ""
-  out.complain(("the timers of the input are not applied. %s keeps its own%s"):format(id, detail))
-  out.complain "set timers in a method, or bring an actor back with its timers by phub restore FILE --only ID"
+  return problem and core.error("invalid_argument", problem .. "; nothing was replaced") or nil
 end
 
 ---@param session phub.command.state.session
 ---@return integer?
 local function set(session)
   local given, id = session.given, session.given[2]
-  local change, problem = require "phub.command.state.json".decode(given[3] or io.stdin:read "a" or "", id)
+  session.max_message = session.node:max_message()
+  local most = INPUT_FACTOR * math.max(session.max_message, ROWS_BYTES)
+  local text = given[3] or read_input(most)
+  if #text > most then return command.failed(too_large(session)) end
+  local change, problem = require "phub.command.state.json".decode(text, id)
   if not change then return command.misused(problem --[[@as string]]) end
   if given.force then change.revision = nil end
-  local ignored = change.timers == nil and {} or differing_timers(session, id, change.timers)
+  local changed, err = nil, check_edit(session, id, change)
   change.timers = nil
-  local changed, err = (change.rows ~= nil and replace_with_rows or replace)(session, id, change)
+  if not err then changed, err = (change.rows ~= nil and replace_with_rows or replace)(session, id, change) end
   if err and err.code == "not_found" then
     complain(id, err)
     return command.NO
@@ -199,7 +220,6 @@ local function set(session)
     if HINTS[err.code] then out.complain(HINTS[err.code]) end
     return code
   end
-  warn_of_timers(id, ignored)
   if given.json then return out.json { id = id, changed = changed } end
   out.line(out.plain((changed and "the state of %s is replaced" or "%s has that state already"):format(id)))
 end
@@ -217,7 +237,7 @@ return {
   notes = [[
 get prints one line of JSON, and export prints such a line for each child. set reads the same form, from its argument or
 from standard input, and restarts the child. It keeps the timers, and the rows unless "rows" is given. It refuses if
-"revision" is not the current one:
+"revision" is not the current one, or if "timers" differ:
   phub state get ann | jq '.state.balance = 10' | phub state set ann
   phub state set ann '{"state": {"balance": 10}}'
   phub state export --hub bank > bank.jsonl
@@ -229,7 +249,7 @@ It also stores the type's defaults in each actor that lacks one, and deletes a h
   asks = true,
   options = {
     hub = { value = "ID", help = "the hub, if the node has several" },
-    force = { help = "set: replace the state even if it has changed since it was read" },
+    force = { help = "set: replace the state even if it has changed since it was read, or has a rounded integer" },
     timeout = { value = "SECONDS", help = "how long to wait for a state (default: 10)" },
   },
   run = function(given, node)

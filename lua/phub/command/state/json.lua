@@ -222,7 +222,7 @@ local function change_of(line, id)
   if line.id ~= nil and untag(line.id) ~= id then refuse(('"id" is not %s'):format(encode(id))) end
   local packed, err = core.state_pack(untag(line.state))
   return { packed = packed or refuse(err.message), version = version, revision = revision,
-    rows = untag(line.rows), timers = line.timers }
+    rows = untag(line.rows), timers = untag(line.timers) }
 end
 
 --- The change that the input of `phub state set` asks for. Its `rows` are as given, for state_rows.changes.
