@@ -131,11 +131,11 @@ function command.refuse_node(name)
 end
 
 ---@param words string[]
----@return integer?  an exit code; nil: the program ends as any program of Lua's
-function command.main(words)
+---@return integer?
+local function dispatch(words)
   local name = words[1] and words[1]:gsub("_", "-")
   if name == "--help" or name == "-h" or name == "help" then
-    if is_name(words[2]) then return command.main { words[2], "--help" } end
+    if is_name(words[2]) then return dispatch { words[2], "--help" } end
     list_commands()
     return command.DONE
   end
@@ -160,7 +160,15 @@ function command.main(words)
   notices.progress = out.progress
   require "phub.core".expect_run() -- programs that the command runs need not call phub.run
   if not it.asks then return it.run(given) end
-  local code = run_asking(name, it, given) or command.DONE
+  return run_asking(name, it, given) or command.DONE
+end
+
+---@param words string[]
+---@return integer?  an exit code; nil: the program ends as any program of Lua's
+function command.main(words)
+  local code = dispatch(words)
+  local runs_program = not code or io.type(io.stdout) == "closed file"
+  if runs_program then return code end
   local written, why = out.flush()
   if not written then out.complain("the answer cannot be written: " .. why) end
   return written and code or command.NO

@@ -32,6 +32,13 @@ local function tell_silent(answer, told)
   end
 end
 
+local function lacks_node(answer)
+  for _, list in pairs(answer) do
+    if not list then return true end
+  end
+  return false
+end
+
 local function show(line, as_json)
   if as_json then return out.json(line) end
   local again = line.repeated and (" (again, %d times)"):format(line.repeated) or ""
@@ -60,7 +67,7 @@ return {
       if not answer then return command.failed(err) end
       tell_silent(answer, told)
       for _, line in ipairs(next_lines(answer, read)) do show(line, given.json) end
-      if not (given.follow and out.flush()) then return end
+      if not (given.follow and out.flush()) then return lacks_node(answer) and command.NO or nil end
       core.sleep(LOOK_MS)
     end
   end,

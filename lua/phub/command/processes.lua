@@ -82,6 +82,7 @@ function processes.show(given, node)
   end
   rows = measure and answer.rows or sorted(rows)
   if given.json then out.json(rows) else show(rows, measure) end
+  return next(answer.failed) and command.NO
 end
 
 return processes

@@ -103,10 +103,16 @@ local function run(given, node)
     count = count + 1
   end
   total = math.max(total, sum(stacks))
-  if given.json then return out.json { seconds = seconds, cpu_ms = answer.cpu_ms, functions = rank(stacks) } end
-  if given.folded then return print_folded(stacks, total) end
-  print_rows(rank(stacks), total)
-  out.line(("%d ms of CPU time in %g s, on %d node%s"):format(total, seconds, count, count == 1 and "" or "s"))
+  if given.json then
+    out.json { seconds = seconds, cpu_ms = answer.cpu_ms, functions = rank(stacks) }
+  elseif given.folded then
+    print_folded(stacks, total)
+  else
+    print_rows(rank(stacks), total)
+    out.line(("%d ms of CPU time in %g s, on %d node%s"):format(total, seconds, count, count == 1 and "" or "s"))
+  end
+  local is_incomplete = next(answer.failed) or answer.expired[1]
+  return is_incomplete and command.NO
 end
 
 return {

@@ -108,6 +108,13 @@ local function add_memory_lines(lines, usage)
   end
 end
 
+--- A list that lacks a wanted node is incomplete.
+local function code_of(silent, given)
+  for _, name in ipairs(silent) do
+    if name == (given.node or name) then return command.NO end
+  end
+end
+
 local function run_memory(given, node)
   local has_selection = given.busy or given.large or given.suspended or given.cause or given.hub or given.tag
   if has_selection then return command.misused "--memory can only be narrowed by --node" end
@@ -122,6 +129,7 @@ local function run_memory(given, node)
     end
   end
   if given.json then out.json(shown) else out.columns(lines) end
+  return code_of(all.silent, given)
 end
 
 local function run_stored(given, node)
@@ -130,7 +138,6 @@ local function run_stored(given, node)
   local all, err = node:ask({ "stored", { hub = given.hub, node = given.node }, STORED_MS }, 3 * STORED_MS)
   if not all then return command.failed(err) end
   for _, name in ipairs(all.silent) do out.complain(name .. " has not answered") end
-  if given.json then return out.json(all.rows) end
   local function part(bytes)
     if not bytes then return "?" end
     return bytes > 0 and size(bytes) or "-"
@@ -140,7 +147,8 @@ local function run_stored(given, node)
     local place = row.nodes[1] and table.concat(row.nodes, ", ") or "(database)"
     lines[i + 1] = { size(row.total), part(row.keys), part(row.rows), row.hub, row.id, place }
   end
-  out.columns(lines)
+  if given.json then out.json(all.rows) else out.columns(lines) end
+  return code_of(all.silent, given)
 end
 
 -- What takes most: { title, value as text }
@@ -162,8 +170,8 @@ local function run_measured(by, filter, given, node)
   local all, err = node:ask { "measure", by, filter }
   if not all then return command.failed(err) end
   for _, name in ipairs(all.silent) do out.complain(name .. " has not answered: its children are not shown") end
-  if given.json then return out.json(all.rows) end
-  show_measured(all.rows, by)
+  if given.json then out.json(all.rows) else show_measured(all.rows, by) end
+  return code_of(all.silent, given)
 end
 
 return {

@@ -63,8 +63,7 @@ local function run(given)
   if not ok then return command.misused(core.text(result)) end
   out.line(("%s, %s, %s, %d unchecked"):format(counted(result, "run"), counted(counts.error, "error"),
     counted(counts.warning, "warning"), counts.unchecked))
-  local is_written, problem = out.flush()
-  if is_written then problem = given.spec and specs[1] and write_specs(given.spec, specs) end
+  local problem = out.flush() and given.spec and specs[1] and write_specs(given.spec, specs)
   if problem then out.complain("the findings cannot be written: " .. problem) end
   local has_failed = problem or counts.error > 0 or given.strict and counts.warning > 0
   return has_failed and command.NO or command.DONE

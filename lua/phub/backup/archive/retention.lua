@@ -60,14 +60,16 @@ end
 --- Deletes the newest first, so that all points that a crash leaves can be restored.
 ---@param archive phub.archive
 ---@param first_kept integer
+---@return boolean  all are deleted
 function retention.delete_before(archive, first_kept)
-  local deleted = {}
+  local deleted, is_complete = {}, true
   for i = #archive.points, 1, -1 do
     local point = archive.points[i]
     if point.number < first_kept then
       local ok, problem = os.remove(archive:path(point.name))
       if not ok then
         notices.warn("an expired point cannot be deleted: " .. problem)
+        is_complete = false
         break
       end
       table.insert(deleted, point)
@@ -79,6 +81,7 @@ function retention.delete_before(archive, first_kept)
     end
   end
   report(archive, deleted)
+  return is_complete
 end
 
 return retention

@@ -29,6 +29,7 @@ local SLOW_DISK_FACTOR = 4
 ---@field timeout_ms number
 ---@field keep_ms? integer  nil: nothing expires
 ---@field starts_timeline? boolean
+---@field keeps_expired? boolean  the last point could not delete them all
 ---@field skew integer  by at least this much, the node's clock is ahead of this host's
 ---@field skew_margin integer  and by at most this much more
 ---@field switches integer  to another node, so far
@@ -136,7 +137,7 @@ function Archiver:add_to(archive)
   self.starts_timeline = false
   self.newest = point
   self.members = summary.plan.listeners
-  if first_kept then retention.delete_before(archive, first_kept) end
+  self.keeps_expired = first_kept and not retention.delete_before(archive, first_kept)
   if not summary.gaps then take.record(self.link, summary) end
   self:show(point, summary)
   return summary
@@ -234,6 +235,7 @@ end
 ---@param timeout_ms number
 ---@return integer  the exit code
 return function(given, link, timeout_ms)
+  local is_new = not core.real_path(given.archive)
   local folder <close>, problem = folders.open(given.archive)
   if not folder then
     out.complain(assert(problem))
@@ -250,7 +252,8 @@ return function(given, link, timeout_ms)
   else
     summary, err = self:take_point()
   end
-  if summary then return summary.gaps and command.NO or command.DONE end
+  if summary then return (summary.gaps or self.keeps_expired) and command.NO or command.DONE end
+  if is_new then os.remove(folder.path) end -- fails unless it is empty
   local code = command.failed(assert(err))
   out.complain "no point was taken"
   return code

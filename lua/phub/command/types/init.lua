@@ -52,8 +52,6 @@ function types.lua(defs) return require "phub.command.types.luals"(defs) end
 local function write(given, text)
   if given.package then return require "phub.command.types.package"(given.package, text) end
   out.line(text:sub(1, -2))
-  local is_written, why = out.flush()
-  if not is_written then return why end
 end
 
 ---@param given table
