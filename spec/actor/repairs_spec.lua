@@ -131,7 +131,7 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
 
       local deleting = asking "each customer tenant=acme --delete --file DIR/deletes"
       phub "call customer:4 close" -- its process stays for its keys
-      phub "stop customer:5"
+      phub "stop customer:5 --yes"
       for name = 3, 5 do phub(("call customer:%d sign_up acme"):format(name)) end
       deploy()
       assert.matches("3 of 5 actors deleted, 2 created again", finish(deleting, 0, "y\n"))
@@ -200,13 +200,13 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert.same({ before.state, before.rows, history }, { after.state, after.rows, phub "history customer:ann" })
       assert_same_timers(before.timers, after.timers)
 
-      phub "stop customer:ann"
+      phub "stop customer:ann --yes"
       deploy()
       age(dir .. "/file")
-      assert.matches('bill%("once"%) is overdue[^\n]*left out', phub(RESTORE))
+      assert.matches('bill%("once"%) is overdue[^\n]*left out', phub(RESTORE .. "--skip-overdue"))
       phub "call customer:ann note 1 1"
       local input = dkjson.encode { state = get "customer:ann".state, timers = before.timers }
-      assert.matches('timers of the input are not applied.*bill%("once"%)', phub("state set customer:ann " .. input))
+      assert.matches('timers cannot be set.*bill%("once"%)', phub("state set customer:ann " .. input, 1))
       after = get "customer:ann"
       assert.same({ credit = 0, is_greeted = true, is_migrated = true }, after.state)
       assert.equal(4, #after.rows.notes.items)

@@ -9,7 +9,8 @@ local BOX = [[
   local box = {}
   package.loaded.box = box
   function box.start() return phub.gen_server.start_link(box) end
-  function box.init() return {} end
+  function box.init() return 0 end
+  function box.handle_info() end
   function box.handle_call(state, chunk) return assert(load(chunk))(state) end
   function _G.run(id, chunk)
     local reply, err = phub.call("h", { id = id, start = { "box", "start" }, durable = true }, chunk)
@@ -132,7 +133,7 @@ describe("the command phub state", function()
       return unit:pack(0xFEFF) .. wide '{"state":["\xEB' .. unit:pack(0xD83D) .. unit:pack(0xDE00) .. wide '"]}\r\n'
     end
     for _, file in ipairs { '\u{FEFF}{"state":["ë\u{1F600}"]}\r\n', utf16 "<I2", utf16 ">I2" } do
-      run("edited", "(...)[1] = 'old'")
+      run("edited", "return true, { 'old' }")
       phub_with(file, 0, "set", "edited")
       assert.equal("ë\u{1F600}", run("edited", "return (...)[1]"))
     end

@@ -277,7 +277,7 @@ describe("a call names", function()
     assert_contains(("wait for %s, %s, which may already have their states"):format(name(2), name(3)), text)
     assert_contains(words_of(cluster[1]), text)
     cluster:sleep(60000)
-    for i = 2, 3 do assert.equal(0, (simulated_command(cluster[1], { "forget", name(i) }))) end
+    for i = 2, 3 do assert.equal(0, (simulated_command(cluster[1], { "forget", name(i), "--yes" }))) end
     assert(on(cluster[1], "order", "b", "durable", "first"))
   end)
 

@@ -80,7 +80,7 @@ describe("the founding of a cluster", function()
     local cluster <close> = start { { 9 }, { 1 }, { 1 } }
     for _, node in ipairs(cluster) do assert_waits_for(9, node) end
     cluster:sleep(60000)
-    assert.equal(0, (simulated_command(cluster[3], { "forget", name(9) })))
+    assert.equal(0, (simulated_command(cluster[3], { "forget", name(9), "--yes" })))
     assert(order(cluster[2], "first"))
   end)
 end)

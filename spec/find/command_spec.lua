@@ -35,7 +35,7 @@ describe("the command", function()
     local node = items.add_node(c, {})
     node:put { ann = { a = 1, extra = 1 } }
     local function errors_of(condition) return node:phub(0, "find", "item", condition):match "warning: .*" end
-    assert.matches("a==1 looks for the text .*one =", errors_of "a==1")
+    assert.matches("a==1 compares with the text .*write a=1", node:phub(1, "find", "item", "a==1"))
     assert.matches("the type item declares no field other", errors_of "other=1")
     assert.is_nil(errors_of "extra=1")
   end)

@@ -166,7 +166,7 @@ describe("lowering the number of nodes on each host", function()
     for _, zone in ipairs(ZONES) do
       if zone == "c" then assert.is_table(operated.problems(asked).no_quorum) end
       local removed = restart_host(site, zone, 1, zone == "b") -- whose states then have only their copies on host c
-      for _, node in ipairs(removed) do site:run(asked, { "forget", node.name }) end
+      for _, node in ipairs(removed) do site:run(asked, { "forget", node.name, "--yes" }) end
       site:sleep(20000)
     end
     site:verify()
@@ -188,14 +188,15 @@ describe("a node with the only copy of some states", function()
     local code, text = forget(gone, "--dry-run")
     assert.equal(1, code)
     assert.matches("only copy of 0 states\nit shares %d+ states with other nodes that are absent\n", text)
-    assert.same({ 0, "" }, { forget(gone) })
+    assert.equal(0, (forget(gone, "--yes")))
     site:stop(holder)
     local count = site.cluster:log():match "this node leaves with the only copy of (%d+) states. Start it again"
     local warning = ("%s has the only copy of %d states\n"):format(holder.name, count)
     assert.equal(warning, select(2, forget(holder, "--dry-run")):match "^.-\n")
     code, text = forget(holder, "--dry-run", "--json")
     assert.same({ 1, tonumber(count) }, { code, require "phub.json".decode(text).only_copies })
-    assert.same({ 0, "phub: " .. warning }, { forget(holder) })
+    assert.equal(1, (forget(holder)))
+    assert.same({ 0, "phub: " .. warning }, { forget(holder, "--yes") })
     assert.matches("only copy of 0 states", (select(2, forget(holder, "--dry-run"))))
   end)
 
@@ -220,7 +221,8 @@ describe("a node with the only copy of some states", function()
       assert.matches("may have states that no running node knows of", text)
       code, text = site.phub(stale, { "forget", node.name, "--dry-run", "--json" })
       assert.same({ 1, true }, { code, require "phub.json".decode(text).may_have_more })
-      site:run(stale, { "forget", node.name })
+      assert.equal(1, (site.phub(stale, { "forget", node.name })))
+      site:run(stale, { "forget", node.name, "--yes" })
     end
   end)
 

@@ -125,7 +125,7 @@ describe("a command", function()
     { "phub restore good.phub --only customer:ann --yes", "%-%-replace" },
     { "phub restore good.phub --only customer:ann --replace", "no %-%-yes" },
     { "phub restore good.phub --only customer:ann customer:absent --replace --yes", "no such actor" },
-    { "phub restore good.phub --only customer:gone --yes", "%-%-overdue.*%-%-timers skip" },
+    { "phub restore good.phub --only customer:gone --yes", "%-%-overdue.*%-%-skip%-overdue" },
     { "phub restore good.phub --only customer --yes", "%-%-revive" },
     { "phub import used postgresql://user:secret@db/shop", "password" },
     { "phub new app", "exist already" },
@@ -164,7 +164,7 @@ describe("a command", function()
       phub each customer --yes --call credit 10
       test "$(phub find customer credits=20 --count)" = 2
       phub state get customer:ann | sed s/6789,/6800,/ | phub state set customer:ann --force
-      phub restore good.phub --only customer:gone --yes --timers skip]]
+      phub restore good.phub --only customer:gone --yes --skip-overdue]]
     assert.not_matches("_each", succeed "phub ps")
   end)
 

@@ -74,14 +74,15 @@ local function explain_empty(given, node)
   end
 end
 
---- An answer is incomplete if its conditions have certainly missed actors.
+--- An empty answer fails if its conditions are certainly mistaken. Otherwise a field may have both types on purpose.
 ---@param given table
 ---@param node phub.command.link
 ---@param ms number
 ---@param is_empty boolean
 ---@return integer?
 local function report_misses(given, node, ms, is_empty)
-  if is_empty then explain_empty(given, node) end
+  if not is_empty then return nil end
+  explain_empty(given, node)
   local err
   local function first_row(wanted)
     local row
@@ -91,7 +92,7 @@ local function report_misses(given, node, ms, is_empty)
   local found = misses.find(first_row, given[1], { table.unpack(given, 2) }, is_empty)
   for _, text in ipairs(found.certain) do out.complain(text) end
   if err then return command.failed(err) end
-  return found.certain[1] and command.NO
+  return found.certain[1] and command.NO or nil
 end
 
 ---@param given table

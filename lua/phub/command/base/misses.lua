@@ -15,6 +15,7 @@ local misses = {}
 ---@field field string
 ---@field where table
 ---@field advice string
+---@field is_quoted? boolean  the operator has chosen text, so a miss is a mistake only if nothing matches
 
 local KINDS = { string = "text", number = "a number", boolean = "a boolean" }
 
@@ -28,19 +29,19 @@ local function other_spelling(word)
   if value:find "^[+-]?%d+$" then return json.encode(tonumber(value)) end -- JSON has neither 007 nor +7
 end
 
---- For the conditions whose values look like numbers or booleans. A word in double quotes has said its type.
+--- For the conditions whose values look like numbers or booleans.
 ---@param words string[]  valid conditions
 ---@return phub.each.reading[]
 function misses.other_readings(words)
   local readings, spellings = {}, {}
   for _, condition in ipairs(words) do
     local field, operator, word = conditions.split(condition)
-    local other = not word:find '^"' and other_spelling(word)
+    local other = other_spelling(word)
     if other then
       local kind, other_kind = KINDS[type(conditions.value_of(word))], KINDS[type(conditions.value_of(other))]
       local advice = ("%s matches only %s; for %s, write '%s%s%s'")
         :format(condition, kind, other_kind, field, operator, other)
-      table.insert(readings, { field = field, advice = advice })
+      table.insert(readings, { field = field, advice = advice, is_quoted = word:find '^"' ~= nil })
     end
     table.insert(spellings, field .. operator .. (other or word))
   end
@@ -50,7 +51,8 @@ function misses.other_readings(words)
     reading.where[reading.field] = respelt[reading.field]
   end
   if readings[2] then -- an actor may have the other type in all of these fields
-    table.insert(readings, { field = readings[1].field, advice = readings[1].advice, where = respelt })
+    local first = readings[1]
+    table.insert(readings, { field = first.field, advice = first.advice, is_quoted = first.is_quoted, where = respelt })
   end
   return readings
 end
@@ -59,14 +61,18 @@ end
 ---@param first_row phub.each.first_row
 ---@param type_name string
 ---@param words string[]
+---@param is_empty boolean
 ---@param found phub.each.misses
-local function add_other_types(first_row, type_name, words, found)
+local function add_other_types(first_row, type_name, words, is_empty, found)
+  local is_named = {}
   for _, reading in ipairs(misses.other_readings(words)) do
     local plan = query.plan(type_name, { where = reading.where, select = { reading.field } })
     local row = plan and first_row(plan)
-    if row then
+    if row and not is_named[row.name] then
+      is_named[row.name] = true
       local value = json.encode(row.fields[reading.field])
-      local is_certain = other_spelling(value) ~= nil -- a range of texts also has those that are no numbers
+      local has_both_types = other_spelling(value) ~= nil -- a range of texts also has those that are no numbers
+      local is_certain = has_both_types and (is_empty or not reading.is_quoted)
       table.insert(is_certain and found.certain or found.guessed, ("%s:%s has the %s %s, but %s")
         :format(type_name, row.name, reading.field, value, reading.advice))
     end
@@ -98,7 +104,7 @@ end
 ---@return phub.each.misses
 function misses.find(first_row, type_name, words, is_empty)
   local found = { certain = {}, guessed = {} }
-  add_other_types(first_row, type_name, words, found)
+  add_other_types(first_row, type_name, words, is_empty, found)
   if is_empty then add_foreign_syntax(words, found) end
   return found
 end

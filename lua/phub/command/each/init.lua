@@ -142,6 +142,8 @@ local function resume(session)
     out.complain(("warning: %s does not name its cluster, like the files of phub 0.5.0"):format(job.path))
   end
   if job.counts.open > 0 and not confirm(session.given, job, jobs.open_items(job, file)) then return command.NO end
+  local refusal, has_other_run = repeats.open(session, job) -- the first command may have failed to
+  if refusal and not has_other_run then return fail(refusal) end
   return perform(session, job)
 end
 
@@ -185,11 +187,9 @@ local function begin(session)
   job.time = os.time()
   problem = jobs.create(job, list)
   if problem then return fail(problem .. "; nothing was changed. Choose another place with --file") end
-  problem = repeats.open(session, job)
-  if problem then
-    os.remove(job.path)
-    return fail(problem)
-  end
+  local refusal, has_other_run = repeats.open(session, job)
+  if has_other_run then os.remove(job.path) end
+  if refusal then return fail(has_other_run and refusal or ("%s; %s"):format(refusal, resume_hint(given, job))) end
   bulk.note("if this is interrupted, " .. resume_hint(given, job))
   return perform(session, job)
 end

@@ -26,6 +26,7 @@ end
 ---@param digest? string  nil for a deletion, whose repetition does no harm
 ---@param ... any
 ---@return string? problem
+---@return boolean? has_other_run  is the problem
 local function ask(session, digest, ...)
   if not digest then return nil end
   local question = { "unfinished_run", digest, session.ms, ... }
@@ -33,7 +34,7 @@ local function ask(session, digest, ...)
     return node:ask(question, session.ms + ANSWER_MS)
   end)
   if err then return err.code ~= "not_supported" and tostring(err) or nil end -- a node of 0.9.0 keeps no notes
-  return run and UNFINISHED:format(timestamp.utc(run.time * 1000), shell_word(run.path)) or nil
+  if run then return UNFINISHED:format(timestamp.utc(run.time * 1000), shell_word(run.path)), true end
 end
 
 ---@param session phub.each.session
@@ -45,6 +46,7 @@ function repeats.check(session, digest) return not session.given.again and ask(s
 ---@param session phub.each.session
 ---@param job phub.each.job  whose file exists
 ---@return string? problem
+---@return boolean? has_other_run
 function repeats.open(session, job)
   local run = { key = job.key, path = core.real_path(job.path), time = job.time, lifetime_ms = work.LIFETIME_S * 1000 }
   return ask(session, job.digest, "open", run, session.given.again)

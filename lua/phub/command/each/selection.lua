@@ -121,7 +121,10 @@ local function select_undeclared(session, plan, words, list, no_type)
     local function refuse(items)
       return items[1] and refusal { ("%s is missed: %s"):format(items[1].id, reading.advice) }
     end
-    if other then err = select(2, list_children(session, is_wanted, with_lives(session, refuse, other))) end
+    local is_meant = reading.is_quoted and list.count > 0
+    if other and not is_meant then
+      err = select(2, list_children(session, is_wanted, with_lives(session, refuse, other)))
+    end
     if err then return err end
   end
 end

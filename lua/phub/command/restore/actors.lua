@@ -38,7 +38,7 @@ local LEFT_OUT = { { "journal", "unfinished method" }, { "casts", "unsent cast" 
 local IS_SENT = { rows = true, summary = true, history = true, users = true }
 local EXISTS = "it exists: add --replace to overwrite it"
 local HAS_JOURNAL = "it has an open journal: wait for its method, or discard a suspended one with phub abandon"
-local OVERDUE = "the timer %s is overdue since %s: add --overdue to fire it at once, or --timers skip to leave it out"
+local OVERDUE = "the timer %s is overdue since %s: add --overdue to fire it at once, or --skip-overdue to leave it out"
 local WOULD_REVIVE = "%s of the backup may have been deleted or erased on purpose: %s\n" ..
   "give the ids of those that should return, or add --revive for all. --revive --dry-run lists them"
 
@@ -138,7 +138,7 @@ end
 ---@param actor phub.restore.actor
 ---@return string? obstacles  one on each line
 local function object_to_overdue(given, actor)
-  if given.overdue or given.timers == "skip" then return nil end
+  if given.overdue or given["skip-overdue"] or given.timers == "skip" then return nil end
   local lines = {}
   for i, timer in ipairs(actor.overdue) do lines[i] = OVERDUE:format(timer.name, stuck.time_text(timer.due)) end
   return lines[1] and table.concat(lines, "\n")
@@ -307,7 +307,7 @@ local function describe(given, actor)
   if left_out ~= "" then bulk.note("  left out: " .. left_out) end
   for _, timer in ipairs(given.overdue and {} or actor.overdue) do
     local since = stuck.time_text(timer.due)
-    bulk.note(("  the timer %s is overdue since %s, and is left out without --overdue"):format(timer.name, since))
+    bulk.note(("  the timer %s is overdue since %s, and is left out"):format(timer.name, since))
   end
   for _, timer in ipairs(actor.timers) do
     local fate = fate_of(given, actor, timer)

@@ -274,9 +274,10 @@ end
 
 local function check(given)
   if given.only and given.storage then return "--only needs a running cluster, and does not go with --storage" end
-  for _, name in ipairs { "replace", "revive", "overdue", "timers", "timeout" } do
+  for _, name in ipairs { "replace", "revive", "overdue", "skip-overdue", "timers", "timeout" } do
     if given[name] and not given.only then return ("--%s needs --only"):format(name) end
   end
+  if given.overdue and given["skip-overdue"] then return "either --overdue or --skip-overdue expected" end
   local is_choice = given.timers == "restore" or given.timers == "skip"
   if given.timers and not is_choice then return "--timers: restore or skip expected" end
   return not bulk.timeout_of(given) and bulk.BAD_TIMEOUT or points.check(given[1], given)
@@ -306,6 +307,7 @@ Of an archive, the command takes the newest point, or the last one that is not a
     replace = { help = "with --only: overwrite the named or listed actors that exist, and cancel their tasks" },
     revive = { help = "with --only TYPE: restore all its missing actors, also the deleted and erased ones" },
     overdue = { help = "with --only: restore overdue timers too, which fire at once" },
+    ["skip-overdue"] = { help = "with --only: leave overdue timers out" },
     timers = { value = "CHOICE", help = "with --only: restore or skip the timers that have ended or changed since" },
     time = points.TIME,
     timeline = points.TIMELINE,
