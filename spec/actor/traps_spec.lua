@@ -234,8 +234,9 @@ describe("a timer", function()
     ["is not cancelled"] = function(n) return n == 2 and actor.cancel "tick" end,
   } do
     it(("that %s in a rehearsal is reported"):format(difference), function()
+      local n -- a replay would set a local of the method, but sets no variable of the module
       local _ <close>, call = start { plan = function(_, result)
-        local n = 1
+        n = 1
         actor.step("reserve", function() n = result end)
         use(n)
         require "phub.process".sleep(500)
