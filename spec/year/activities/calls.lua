@@ -116,7 +116,8 @@ return {
   {
     name = "steps",
     has_only_actors = true,
-    passes = 4,
+    passes = 3,
+    aim_rarity = 1,
     declare = function(app)
       -- Each makes the step, and gives a function for the rest of the method, which finds the step's result.
       local function fetch(id) return app.send(id .. " receipt") and id end
@@ -152,7 +153,7 @@ return {
       function app.Account:charge(id, options)
         app.send(id, options)
         local find_receipt = styles[options and options.style or "result"](self, id)
-        app.send(id .. " confirmation", options and { delay = options.delay })
+        app.send(id .. " confirmation", { delay = 200 }) -- so that a fault finds the step done
         return self:note(find_receipt() or id .. " impossible: a replay has lost what a step has changed")
       end
     end,
