@@ -1,4 +1,5 @@
 -- Declares actor types. A type may be mentioned before its declaration, so that modules can need each other.
+local added_fields = require "phub.actor.base.added_fields"
 local callable = require "phub.internal.callable"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
@@ -281,9 +282,18 @@ function declare.new(name, options)
   local problem = find_options.check(options)
   if problem then mistakes.raise("%s: %s", what, problem) end
   local state = copy_option(what, "state", options.state or {})
+  local state_fields = {}
+  for field in next, state do
+    if type(field) == "string" then table.insert(state_fields, field) end
+  end
+  table.sort(state_fields)
   local default_values = options.defaults and copy_option(what, "defaults", options.defaults)
   if default_values then defaults.fill(default_values, state) end
+  local refusal = hub.has_started and added_fields.refusal { name = name, state_version = options.state_version or 1,
+    state_fields = state_fields, defaults = default_values }
+  if refusal then mistakes.raise("%s", refusal) end
   local def = mention(name)
+  def.state_fields = state_fields
   for option, value in next, options do def[option] = callable.to_function(value) end
   if def.migrate_row and not def.migrate_state then def.migrate_state = function(saved) return saved end end
   if def.history == 0 then
@@ -300,10 +310,16 @@ function declare.new(name, options)
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS
   local module = server.module(def)
-  types[name] = function() return gen_server.start_link(module) end
+  types[name] = function()
+    if hub.field_check then
+      local has_passed, err = hub.field_check:await(math.huge)
+      if not has_passed then return nil, err end
+    end
+    return gen_server.start_link(module)
+  end
   runner.declare(def)
   registry.add(def)
-  if hub.has_started then core.hub_declare_type(registry.HUB, name, def.state_version) end
+  if hub.has_started then hub.add_type(def) end
   return def.class
 end
 

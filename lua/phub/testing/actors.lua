@@ -10,12 +10,14 @@ actors.__index = actors
 
 ---@param given string|phub.testing.actors
 ---@param size integer  of the cluster
+---@param is_real? boolean
 ---@return table
-function actors.new(given, size)
+function actors.new(given, size, is_real)
   local options = { cluster_size = math.max(size, 1) }
   for key, value in pairs(type(given) == "table" and given or { given }) do options[key] = value end
   local self = setmetatable({ file = table.remove(options, 1), files = {}, options = options }, actors)
   if options.storage == nil then self.folder = shell.make_folder() end
+  if options.storage and not is_real then self.database_folder = shell.make_folder() end
   return self
 end
 
@@ -50,7 +52,7 @@ local function module_names(file)
 end
 
 -- The test's functions may also require the file, which must declare its types only once.
-local function serve(file, names, options, folder)
+local function serve(file, names, options, folder, database_folder)
   local beside = file:match "^.*/" or "./"
   package.path = ("%s?.lua;%s?/init.lua;%s"):format(beside, beside, package.path)
   local actor = require "phub.actor"
@@ -59,19 +61,22 @@ local function serve(file, names, options, folder)
   module = module or dofile(file) or true
   for _, name in ipairs(names) do package.loaded[name] = module end
   options.storage = folder or options.storage
+  require "phub.actor.base.hub".simulated_directory = database_folder
   actor.start(options)
 end
 
 ---@param node phub.testing.node
 function actors:start(node)
   local file = self.files[node.number] or self.file
-  node:run(serve, file, module_names(file), self.options, self.folder and self.folder .. "/" .. node.number)
+  node:run(serve, file, module_names(file), self.options, self.folder and self.folder .. "/" .. node.number,
+    self.database_folder)
 end
 
 --- Removes the storages.
 function actors:close()
   if self.folder then shell.remove_folder(self.folder) end
-  self.folder = nil
+  if self.database_folder then shell.remove_folder(self.database_folder) end
+  self.folder, self.database_folder = nil, nil
 end
 actors.__gc = actors.close
 

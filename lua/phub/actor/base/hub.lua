@@ -1,7 +1,10 @@
 -- Starts the hub of actors.
+local added_fields = require "phub.actor.base.added_fields"
 local config = require "phub.hub.config"
 local core = require "phub.core"
 local demands = require "phub.hub.demands"
+local field_record = require "phub.actor.base.field_record"
+local future = require "phub.future"
 local in_memory = require "phub.hub.in_memory"
 local mistakes = require "phub.actor.base.mistakes"
 local node_options = require "phub.internal.node_options"
@@ -9,8 +12,18 @@ local phub = require "phub"
 local registry = require "phub.actor.base.registry"
 local schema = require "phub.internal.schema"
 local storage = require "phub.hub.storage"
+local storage_path = require "phub.hub.storage_path"
 
-local hub = { has_started = false, is_traced = false }
+local hub = {
+  has_started = false,
+  is_traced = false,
+  --- A future of the check in the database, until that check has passed. Actors wait for it before they start.
+  ---@type phub.future.object?
+  field_check = nil,
+  --- phub.testing keeps the record of its simulated database here.
+  ---@type string?
+  simulated_directory = nil,
+}
 
 ---@class phub.actor.start_options : phub.config
 ---@field hub_id? "actors"
@@ -51,6 +64,53 @@ local function demand_of(options)
   end
 end
 
+-- ---- New fields of `state`
+
+---@param given any  the option `storage`, not checked yet
+---@return phub.actor.field_record?
+local function record_in_directory(given)
+  local path = type(given) == "table" and given.path or given
+  if is_database(given) then
+    path = hub.simulated_directory
+  elseif type(path) == "string" then
+    path = storage_path.resolve(path)
+  end
+  return type(path) == "string" and field_record.in_directory(path) or nil
+end
+
+--- The connection needs the running hub, which is stopped again after a refusal.
+---@param started phub.hub
+---@param number integer  of the hub in its database
+---@return string? refusal  nil also if the caller cannot wait. Then a refusal is only logged
+local function check_in_database(started, number)
+  local check, ended, can_wait = future.new(), future.new(), pcall(core.check_wait)
+  hub.field_check = check
+  assert(core.spawn(function()
+    local refusal = added_fields.check(field_record.in_database(number))
+    if refusal then
+      if not can_wait then core.log("error", refusal) end
+      check:reject(core.error("invalid_config", refusal))
+      phub.stop(started)
+    else
+      hub.field_check = nil
+      check:resolve(true)
+      added_fields.store()
+    end
+    ended:resolve(refusal or false)
+  end))
+  return can_wait and ended:await(math.huge) or nil
+end
+
+--- For a type that is declared while the hub runs.
+---@param def phub.actor.definition
+function hub.add_type(def)
+  core.hub_declare_type(registry.HUB, def.name, def.state_version)
+  if hub.field_check then return end -- that check will see the type
+  if core.find_database(registry.HUB) then assert(core.spawn(added_fields.store)) else added_fields.store() end
+end
+
+-- ---- The start
+
 ---@param options phub.actor.start_options
 ---@return phub.hub
 function hub.start(options)
@@ -58,6 +118,9 @@ function hub.start(options)
   local demand = demand_of(options)
   local unmet = core.node_started() and demand(node_options.in_force)
   if unmet then mistakes.raise("actor.start: %s", unmet.message) end
+  local is_running = core.is_alive(registry.HUB) -- then the start fails, and that hub keeps its record
+  local refusal = not is_running and added_fields.check(record_in_directory(options.storage))
+  if refusal then error(refusal, 0) end
   local started, err = phub.start_link(configure(options))
   if not started then
     if err and err.code == "invalid_config" then mistakes.raise("actor.start: %s", err.message) end
@@ -68,9 +131,13 @@ function hub.start(options)
     phub.stop(started)
     mistakes.raise("actor.start: actors need a database with the encoding UTF8, not %s", encoding)
   end
-  hub.has_started = true
   for _, def in ipairs(registry.all()) do core.hub_declare_type(started, def.name, def.state_version) end
   demands.add(started, demand)
+  hub.has_started = true
+  local number = core.find_database(started)
+  hub.field_check = nil
+  if number then refusal = check_in_database(started, number) else added_fields.store() end
+  if refusal then error(refusal, 0) end
   return started
 end
 

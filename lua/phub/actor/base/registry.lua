@@ -25,7 +25,8 @@ local registry = { HUB = catalog.HUB, MAX_NAME = actor_names.MAX_BYTES }
 ---@field drops_history? true  the option `history` is 0
 ---@field counters? table<string, phub.inspect.method>  of the methods that have run here; of a runner, its tasks
 ---@field is_hidden? true  see phub.actor.hidden
----@field state table
+---@field state table  with the defaults
+---@field state_fields string[]  the names in the option `state`
 ---@field state_version integer
 
 ---@type table<string, phub.actor.definition>

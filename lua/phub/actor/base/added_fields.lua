@@ -1,0 +1,92 @@
+-- Refuses code that adds a field to a type's `state` without saying what existing actors get. phub cannot fill the field
+-- in by itself, because a method may have cleared it.
+--
+-- The record has a line "TYPE VERSION" for each state_version that has started, and "TYPE VERSION FIELD" for each field
+-- that its `state` has ever had. So the first start of a version passes, and so does code that has run before.
+local core = require "phub.core"
+local registry = require "phub.actor.base.registry"
+
+local added_fields = {}
+
+local MAX_NAME = 255 -- bytes of a field that count
+local ADDED = "actor type %s: this code adds %s to state, which only new actors get. For existing actors, either " ..
+  "write defaults = { %s = ... }, or write state_version = %d and set the field in migrate_state"
+local UNAVAILABLE = "the fields of state cannot be %s, so a deploy that adds one may not be refused: %s"
+
+local record ---@type phub.actor.field_record?
+local known = {} ---@type phub.actor.field_lines
+
+---@alias phub.actor.declared_fields
+---| { name: string, state_version: integer, state_fields: string[], defaults: table? }
+---| phub.actor.definition
+
+---@param def phub.actor.declared_fields
+---@param field? string
+---@return string
+local function line_of(def, field)
+  local line = ("%s %d"):format(def.name, def.state_version)
+  if not field then return line end
+  local escaped = field:gsub("[^0-9A-Za-z_]", function(byte) return ("%%%02X"):format(byte:byte()) end)
+  return line .. " " .. escaped:sub(1, MAX_NAME)
+end
+
+---@param def phub.actor.declared_fields
+---@return integer  0 if the type has never started
+local function highest_version(def)
+  local highest = 0
+  for line in core.unordered_next, known do
+    local name, version = line:match "^(%S+) (%d+)$"
+    if name == def.name then highest = math.max(highest, math.tointeger(tonumber(version)) or 0) end
+  end
+  return highest
+end
+
+--- Why the type must not start. A lower version than the highest is a rollback.
+---@param def phub.actor.declared_fields
+---@return string?
+function added_fields.refusal(def)
+  if def.state_version ~= highest_version(def) then return nil end
+  local added = {}
+  for _, field in ipairs(def.state_fields) do
+    local has_default = def.defaults ~= nil and def.defaults[field] ~= nil
+    if not (has_default or known[line_of(def, field)]) then table.insert(added, field) end
+  end
+  if not added[1] then return nil end
+  return ADDED:format(def.name, table.concat(added, ", "), added[1], def.state_version + 1)
+end
+
+--- Reads the record. Without one, all code passes.
+---@param given? phub.actor.field_record
+---@return string? refusal  with the place of the type
+function added_fields.check(given)
+  record, known = nil, {}
+  if not given then return nil end
+  local lines, problem = given.read()
+  if not lines then
+    core.log("warn", UNAVAILABLE:format("read", tostring(problem)))
+    return nil
+  end
+  record, known = given, lines
+  for _, def in ipairs(registry.all()) do
+    local refusal = added_fields.refusal(def)
+    if refusal then return def.place .. refusal end
+  end
+end
+
+--- Adds the declared types to the record, once they have passed.
+function added_fields.store()
+  local is_changed = false
+  local function add(line)
+    is_changed = is_changed or not known[line]
+    known[line] = true
+  end
+  for _, def in ipairs(registry.all()) do
+    add(line_of(def))
+    for _, field in ipairs(def.state_fields) do add(line_of(def, field)) end
+  end
+  if not (record and is_changed) then return end
+  local is_written, problem = record.write(known)
+  if not is_written then core.log("warn", UNAVAILABLE:format("recorded", tostring(problem))) end
+end
+
+return added_fields
