@@ -46,7 +46,7 @@ describe("a watched reader", function()
 
   it("goes on after a refusal or a failure", function()
     local cluster <close> = live.cluster()
-    for how, code in pairs { refuses = "refused", raises = "view_failed", binary = "view_failed" } do
+    for how, code in pairs { refuses = "refused", raises = "view_failed", no_json = "view_failed" } do
       call(cluster[1], "project", "post", "odd")
       local odd <close> = watch(cluster[1], "/project/a/odd?how=" .. how)
       local err = odd:next().error

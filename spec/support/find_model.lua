@@ -47,7 +47,11 @@ function model.rows(query, states)
   for _, row in ipairs(query.select and rows or {}) do
     local all = row.fields
     row.fields = {}
-    for _, name in ipairs(query.select) do row.fields[name] = all[name] end
+    for _, name in ipairs(query.select) do
+      local value = states[row.name][name]
+      if type(value) == "number" then value = all[name] end
+      row.fields[name] = value
+    end
   end
   return rows
 end

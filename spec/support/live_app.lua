@@ -59,7 +59,7 @@ local function declare(name, options)
   function Type:odd(how)
     if self:page(1) == "fine" then return "fine" end
     if how == "refuses" then return nil, "closed", { since = 1 } end
-    if how == "binary" then return "\255" end
+    if how == "no_json" then return 0 / 0 end
     error "a confidential error"
   end
   return Type

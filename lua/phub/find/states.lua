@@ -35,7 +35,8 @@ local function row_of(plan, name, state)
   local shown = {}
   for _, field in ipairs(plan.select or {}) do
     local value = rawget(state, field)
-    shown[field] = fields.normalise(value) or value
+    if type(value) == "number" then value = fields.normalise(value) end -- JSON has neither NaN nor infinity
+    shown[field] = value
   end
   if plan.select or plan.is_count then return { name = name, fields = shown } end
   for field, value in core.unordered_next, state do

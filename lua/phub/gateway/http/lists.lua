@@ -57,7 +57,7 @@ end
 ---@return table
 local function json_row(row)
   for field, value in pairs(row.fields) do
-    local may_fail = type(value) == "table" or type(value) == "userdata" or math.type(value) == "float"
+    local may_fail = type(value) == "table" or type(value) == "userdata"
     if may_fail and not core.json_encode_public { { { value } } } then row.fields[field] = nil end
   end
   return { name = row.name, fields = json.object(row.fields) }
