@@ -10,10 +10,12 @@ static void w_id(ph_buf *b, const ph_row *r) {
   ph_w_str(b, r->id, r->id_len);
 }
 
-/* where the child belongs */
+/* Where a child that starts here belongs. A placement that counts children may name another node
+ * until this one has the child. */
 static void w_nodes(ph_buf *b, ph_hub *h, const ph_row *r) {
-  ph_member *const *at;
-  size_t n = r->live ? ph__homes_by_name(h, r, &at) : 0;
+  ph_member *const self = &h->self, *const *at = &self;
+  size_t n = r->live != NULL;
+  if (n && ph__has_replicas(h, r)) n = ph__homes_by_name(h, r, &at);
   ph_w_cstr(b, "nodes");
   ph_w_array(b, (uint32_t)n);
   for (size_t i = 0; i < n; i++) ph_w_str(b, at[i]->node->name, at[i]->node->name_len);
