@@ -164,6 +164,8 @@ int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n
 /* Is it on its way from here? A refused state on a leaving node does not count, because it must not
  * delay the strategy's next batch. */
 bool ph_hub_moves(ph_hub *h, const char *id, size_t len);
+/* May a guided child have so many nodes? Under "cluster_size", drained ones may be among them. */
+bool ph_hub_fits_factor(ph_hub *h, size_t nodes);
 /* Call it before ph_hub_started. `implies`: the instance moves with its state even if the strategy
  * lacks `handover`. Its own node decides that, so the hub's strategies stay the same on all nodes.
  */

@@ -55,3 +55,23 @@ it("refuses a node that runs no children", function()
   local message = cluster[1]:run(start, "other@host", { id = "printer", start = { "printer", "start" } })
   assert.matches("the hub runs no children on node .*other@host", message)
 end)
+
+it("under cluster_size, a mapping may list a drained node or leave it out", function()
+  local cluster <close> = testing.cluster { nodes = 3, setup = function()
+    package.loaded.printer = { start = function() return phub.gen_server.start_link { init = os.time } end }
+    assert(phub.start_link { hub_id = "h", distribution_strategy = phub.strategy.distribution.guided {},
+      redundancy_strategy = phub.strategy.redundancy.replication { replication_factor = "cluster_size" } })
+  end }
+  cluster[3]:run(function() assert(phub.drain "h") end)
+  cluster:settle()
+  local function is_accepted(count)
+    local id, nodes = "printer" .. count, {}
+    for i = 1, count do nodes[i] = cluster[i].name end
+    return cluster[1]:run(function()
+      local options = { awaitable = true, child_mapping = { [id] = nodes } }
+      local future = phub.start_child("h", { id = id, start = { "printer", "start" } }, options)
+      return future ~= nil and future:await().status == "ok"
+    end)
+  end
+  assert.same({ false, true, true }, { is_accepted(1), is_accepted(2), is_accepted(3) })
+end)

@@ -162,6 +162,12 @@ bool ph_hub_is_single(const ph_hub *h) {
   return h->placement.copies == 1;
 }
 
+bool ph_hub_fits_factor(ph_hub *h, size_t nodes) {
+  bool is_everywhere = h->placement.copies == SIZE_MAX;
+  bool counts_drained = nodes > ph_hub_factor(h) && nodes <= h->members.others + !ph__observes(h);
+  return nodes == ph_hub_factor(h) || (is_everywhere && counts_drained);
+}
+
 size_t ph_hub_factor(ph_hub *h) {
   return h->placement.copies == SIZE_MAX ? ph_hub_instances(h) : h->placement.copies;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "arguments/arguments.h"
+#include "hub/strategy.h"
 
 static const char name[] = "child_mapping";
 
@@ -71,7 +72,7 @@ int lph_mapping_pack(lua_State *L, ph_hub *h, int from, ph_buf *out) {
     ph_w_str(out, node, len);
     lua_pop(L, 1);
   }
-  if (n != want) {
+  if (!ph_hub_fits_factor(h, n)) {
     snprintf(text, sizeof text, "%zu nodes are given, and it is to have %zu instances", n, want);
     return refuse(L, PH_EOTHERCOUNT, id, text);
   }
