@@ -42,6 +42,8 @@ static const handler handlers[] = {
     [PH_H_RANGES_SENT] = {.read = ph__on_ranges_sent},
     [PH_H_LIST] = {.read = ph__on_list},
     [PH_H_STATICS] = {.row = ph__on_static},
+    [PH_H_LISTING] = {.read = ph__on_listing},
+    [PH_H_LISTED] = {.read = ph__on_listed},
     [PH_H_SNAP] = {.read = ph__on_snap},
     [PH_H_DIGEST] = {.read = ph__on_digest},
     [PH_H_BUCKETS] = {.read = ph__on_buckets},

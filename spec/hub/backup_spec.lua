@@ -52,8 +52,10 @@ describe("the backup of a hub without actors", function()
     gateway.finish()
   end)
 
+  local VERSIONED = 'child_specs_version = 1, child_specs = { spec("static", true), spec("stopped", false) }'
+
   -- Starts a node with the hub "h", runs `script`, and returns the node's name.
-  local function run(storage, script)
+  local function run(storage, script, list)
     local program, name = folders.new() .. "/main.lua", gateway.name() .. "@127.0.0.1"
     folders.write(program, ([[
       local phub, core = require "phub", require "phub.core"
@@ -63,17 +65,16 @@ describe("the backup of a hub without actors", function()
         return fields
       end
       phub.run(function()
-        local hub = assert(phub.start_link { hub_id = "h", storage = %s, child_specs_version = 1,
-          child_specs = { spec("static", true), spec("stopped", false) } })
+        local hub = assert(phub.start_link { hub_id = "h", storage = %s, %s })
         local function await(id)
           while not hub:child_lookup(id) do phub.process.sleep(10) end
         end
-        await "static"
+        if %s then await "static" end
         %s
         io.stdout:write "ready\n":flush()
         phub.process.sleep(600000)
       end)
-    ]]):format(storage, script))
+    ]]):format(storage, list or VERSIONED, not list, script))
     gateway.phub { "run", program, "--name", name }:expect("^ready", MS)
     return name
   end
@@ -122,6 +123,37 @@ describe("the backup of a hub without actors", function()
     assert.matches('"children": ?4', succeed(node, "backup", file, "--json"))
     succeed(nil, "restore", file, "--storage", directory)
     run(("%q"):format(directory), CHECK)
+  end)
+
+  it("keeps the state of a child that has left child_specs, from storage to storage", function()
+    local EDIT = [[
+      assert(hub:call("static", "add", 60000) == 1)
+      local function restart(...)
+        assert(hub:stop())
+        hub = assert(phub.start_link { hub_id = "h", storage = %q, child_specs = { ... } })
+      end
+      restart(spec("static", true, { shutdown = 77 }))
+      assert(hub:call("static", "add", 60000) == 2 and hub:child_lookup "static".shutdown == 77)
+      restart()]]
+    local IS_GONE = '\nassert(select(2, hub:call("static", "add", 60000)).code == "no_child")'
+    local LISTED, EMPTY = 'child_specs = { spec("static", true) }', "child_specs = {}"
+    local START = 'assert(hub:start_child(spec("static", true), { awaitable = true }):await():format())\n'
+    local CONTINUES = 'assert(hub:call("static", "add", 60000) == 3)'
+    local function quoted(storage) return ("%q"):format(storage) end
+    postgres = servers.postgres()
+    for i, first in ipairs { folders.new(), postgres:create "first" } do
+      local node = run(quoted(first), 'await "static"\n' .. EDIT:format(first) .. IS_GONE, LISTED)
+      assert.matches("1 saved state", succeed(node, "backup", file))
+      local second = i == 1 and postgres:create "second" or folders.new()
+      succeed(nil, "restore", file, "--storage", second)
+      assert.matches("1 saved state", succeed(run(quoted(second), IS_GONE, EMPTY), "backup", file))
+      node = run(quoted(folders.new()), "", EMPTY)
+      succeed(node, "restore", file)
+      assert.matches("1 saved state", succeed(node, "backup", file))
+      local third = i == 1 and postgres:create "third" or folders.new()
+      succeed(nil, "restore", file, "--storage", third)
+      run(quoted(third), i == 1 and START .. CONTINUES or 'await "static"\n' .. CONTINUES, i == 1 and EMPTY or LISTED)
+    end
   end)
 
   it("is discarded if a node has not stayed paused, and is then taken again", function()

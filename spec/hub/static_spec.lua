@@ -177,7 +177,7 @@ describe("static children of a cluster", function()
     c = cluster.start(1, { hub = config({ "a", "first" }, { "b", "first" }) })
     eventually(function() return c[1]:eval [[ return hub:get_pid "a" and hub:get_pid "b" and true ]] end)
     assert.equal("ok", c[1]:eval [[ return hub:stop_child("b", { awaitable = true }):await().status ]])
-    c:add { hub = config({ "a", "second" }, { "b", "second" }, { "c", "second" }) }
+    c:add { hub = config({ "a", "first" }, { "b", "first" }, { "c", "second" }) }
     for _, node in ipairs(c) do
       eventually(function()
         assert.same({ a = "first", c = "second" }, node:eval(from))

@@ -2,7 +2,7 @@
  *
  *  - write the tombstone for a stop, or for a start that has ended without saving a state;
  *  - bring back a start that the registry has lost, from the spec that is stored with the state;
- *  - move the state to a new pair, while no node can run the child. */
+ *  - move the state to a new pair, while no node can run the child, or no list has it. */
 #include "hub/internal.h"
 
 typedef struct job {
@@ -113,8 +113,8 @@ static bool advance(ph_hub *h, job *j) {
   }
   if (handle->state > PH_HANDLE_OPEN || !ph__may_attend(h, r)) return false;
   /* Without a roster the end of the start is as good as a tombstone. */
-  if (!ph__roster_size(h) && ph__is_ended(h, handle->num) && !ph__is_withdrawn(r, handle->num))
-    return false;
+  bool is_kept = ph__is_withdrawn(r, handle->num) || ph__is_retired(r);
+  if (!ph__roster_size(h) && ph__is_ended(h, handle->num) && !is_kept) return false;
   if (handle->is_stopped) j->cause = PH_CAUSE_STOP;
   if (j->cause && handle->state == PH_HANDLE_OPEN && !handle->removes) {
     ph__once_report_removal(handle);
@@ -122,7 +122,7 @@ static bool advance(ph_hub *h, job *j) {
   }
   if (handle->state == PH_HANDLE_OPENING || handle->removes) return true;
   if (j->is_for_stop) return false; /* the hint was stale: the child is not marked */
-  if (!r->live && !revive(h, handle)) {
+  if (!r->live && !ph__is_retired(r) && !revive(h, handle)) {
     if (!ph__roster_size(h)) return false; /* the start may live behind a partition */
     ph__handle_remove(handle, PH_CAUSE_UNASKED);
   }
@@ -139,7 +139,7 @@ void ph__unattended_look(ph_hub *h, ph_row *r) {
   }
   if (!ph__is_unattended(r) || !ph__may_attend(h, r) || !ph__claimed_start(r, &num)) return;
   bool may_have_state = ph__roster_size(h) || ph__has_copy(r) || ph__is_withdrawn(r, num);
-  if (r->live ? ph__is_replicated(h, r) : !may_have_state) return;
+  if (r->live || ph__is_retired(r) ? ph__is_replicated(h, r) : !may_have_state) return;
   ph__attended(h, r);
   if (!begin(h, r, r->live ? r->live->num : num)) ph__oom(h);
 }

@@ -128,7 +128,9 @@ int ph__end_intent(ph_hub *h, ph_row *r, const ph_intent *in, uint64_t cause) {
   ph_stopped s = {.num = in->num, .version = h->statics.highest ? h->statics.highest->version : 0};
   bool is_static = h->statics.highest ? x != NULL : in->proposed;
   if (is_static) s.spec = ph__spec_hash(x ? x->spec : in->spec);
-  int err = is_static ? ph__stopped_add(h, r, &s) : 0;
+  s.round = ph__next_round(r);
+  s.over = !is_static; /* a start of the program's has inherited a retired state, which ends now */
+  int err = is_static || ph__is_retired(r) ? ph__stopped_add(h, r, &s) : 0;
   return err < 0 ? err : ph__end_for(h, r, s.num, cause);
 }
 

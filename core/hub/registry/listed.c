@@ -17,9 +17,13 @@ ph_static *ph__static_of(const ph_statics *l, const ph_row *r) {
   return find(l, r->id, r->id_len, r->hash);
 }
 
+ph_static *ph__static_like(const ph_statics *l, const ph_static *x) {
+  return find(l, x->id, x->id_len, x->hash);
+}
+
 bool ph__is_listed(const ph_hub *h, const ph_row *r) {
   const ph_statics *l = h->statics.highest ? h->statics.highest : h->statics.durable;
-  return l && ph__static_of(l, r);
+  return (l && ph__static_of(l, r)) || ph__entry_in_force(h, r);
 }
 
 /* ---- Made and freed */
@@ -57,6 +61,7 @@ static uint64_t meta_hash(const ph_bytes *meta) {
 ph_statics *ph_hub_statics(ph_hub *h, uint64_t version) {
   ph__statics_drop(h->statics.own);
   h->statics.own_listed = false;
+  if (version == 0 && !h->statics.highest) h->listings.stage = PH_LISTINGS_PENDING;
   return h->statics.own = ph__statics_new(h, version);
 }
 
@@ -74,7 +79,22 @@ int ph_statics_add(ph_statics *l, const char *id, size_t n, ph_spec *spec, ph_by
   return 0;
 }
 
+int ph__statics_add_since(ph_statics *l, ph_key id, ph_spec *spec, ph_bytes *meta, uint64_t since) {
+  int err = ph_statics_add(l, id.p, id.n, spec, meta);
+  if (!err) find(l, id.p, id.n, ph_ring_hash(id.p, id.n))->since = since;
+  return err;
+}
+
 /* ---- Compared */
+
+uint64_t ph__static_identity(const ph_static *x) {
+  return ph_hash64(ph__spec_hash(x->spec) + x->spec->durable) + meta_hash(x->meta);
+}
+
+/* A stop from a backup lacks the last two bits of the hash. */
+bool ph__stop_is_of(const ph_stopped *s, const ph_static *x) {
+  return x && (!s->spec || s->spec >> 2 == ph__spec_hash(x->spec) >> 2);
+}
 
 int ph__statics_compare(const ph_statics *a, const ph_statics *b) {
   if (a->version != b->version) return a->version > b->version ? 1 : -1;

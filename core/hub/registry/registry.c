@@ -133,7 +133,8 @@ void ph__row_release(ph_hub *h, ph_row *r) {
 }
 
 void ph__row_decided(ph_hub *h, ph_row *r) {
-  bool undecided = (r->live && (!r->facts || r->live->next)) || ph__static_differs(h, r);
+  bool undecided = (r->live && (!r->facts || r->live->next)) || ph__static_differs(h, r) ||
+                   ph__listing_differs(h, r);
   if (undecided != ph_list_empty(&r->undecided)) return;
   if (undecided) {
     ph_list_push(&h->registry.undecided, &r->undecided);

@@ -116,6 +116,9 @@ typedef struct ph_stopped {
   uint64_t spec;    /* ph_value_hash of the spec that it had then; 0: not known */
   ph_number num;    /* of the start that was ended */
   bool over;        /* a later list has changed or dropped the spec: it may run again */
+  /* Under listings (listings.h), where `version` is 0: */
+  uint32_t round;   /* orders the stops and removals of one id, as `version` does otherwise */
+  bool keeps_state; /* it is no stop, but a removal after which the register stays; with `over` */
 } ph_stopped;
 
 typedef enum ph_fact_state {
@@ -416,6 +419,14 @@ uint64_t ph__stopped_hash(const ph_hub *h, const ph_row *r); /* of r->stopped, i
 /* Was that static child stopped, and does the stop still count? */
 static inline bool ph__is_stopped(const ph_row *r) {
   return r->stopped && !r->stopped->over;
+}
+
+/* Has the child left the lists, and is its saved state kept for its next start? */
+static inline bool ph__is_retired(const ph_row *r) {
+  return r->stopped && r->stopped->keeps_state;
+}
+static inline uint32_t ph__next_round(const ph_row *r) {
+  return r->stopped ? r->stopped->round + r->stopped->over : 0;
 }
 
 /* ---- tag.c */

@@ -161,12 +161,15 @@ static void w_stopped(ph_batch *b, const ph_row *r) {
   const ph_stopped *s = r->stopped;
   if (!s) return;
   ph_buf *more = ph__batch_more(b, 1);
-  ph_w_array(more, 5);
+  bool has_round = s->round || s->keeps_state;
+  ph_w_array(more, has_round ? 7 : 5);
   ph_w_uint(more, ph__batch_node(b, s->num.node));
   ph_w_uint(more, s->num.counter);
   ph_w_uint(more, s->version);
   ph_w_uint(more, s->spec);
   ph_w_bool(more, s->over);
+  if (has_round) ph_w_uint(more, s->round);
+  if (has_round) ph_w_bool(more, s->keeps_state);
 }
 
 int ph__r_stopped(ph_rows *in, ph_stopped *out) {
@@ -180,7 +183,11 @@ int ph__r_stopped(ph_rows *in, ph_stopped *out) {
       ph_r_bool(&in->more, &out->over))
     return PH_EMALFORMED;
   out->num = (ph_number){.counter = counter, .node = in->nodes[node]};
-  for (; fields > 5; fields--)
+  out->round = 0;
+  out->keeps_state = false;
+  if (fields >= 7 && (ph_r_u32(&in->more, &out->round) || ph_r_bool(&in->more, &out->keeps_state)))
+    return PH_EMALFORMED;
+  for (fields -= fields >= 7 ? 7 : 5; fields > 0; fields--)
     if (ph_r_skip(&in->more)) return PH_EMALFORMED;
   return 1;
 }

@@ -5,9 +5,11 @@
  * stays so: a node that has missed that list hears of it. */
 static int compare(const ph_hub *h, const ph_stopped *a, const ph_stopped *b) {
   if (a->version != b->version) return a->version > b->version ? 1 : -1;
+  if (a->round != b->round) return a->round > b->round ? 1 : -1;
   int later = ph__number_compare(h, a->num, b->num);
   if (later) return later;
   if (a->over != b->over) return a->over - b->over;
+  if (a->keeps_state != b->keeps_state) return a->keeps_state - b->keeps_state;
   return (a->spec > b->spec) - (a->spec < b->spec);
 }
 
@@ -16,7 +18,7 @@ uint64_t ph__stopped_hash(const ph_hub *h, const ph_row *r) {
   const ph_stopped *s = r->stopped;
   const ph_nodeent *a = h->sys->nodes[s->num.node];
   uint64_t x = ph_hash64(r->hash ^ ph_ring_hash(a->name, a->name_len)) + a->incarnation;
-  x = ~ph_hash64(x ^ s->num.counter);
+  x = ~ph_hash64(x ^ s->num.counter) + s->keeps_state;
   return s->version || s->over ? ph_hash64(x ^ s->spec) + s->version * 2 + s->over : x;
 }
 
@@ -29,8 +31,7 @@ static bool is_over(const ph_hub *h, const ph_stopped *s, const ph_statics *prev
   const ph_static *x = ph__static_of(h->statics.highest, s->row);
   const ph_static *was = previous ? ph__static_of(previous, s->row) : NULL;
   if (x && was && x->spec->durable != was->spec->durable) return true;
-  /* A stop from a backup lacks the last two bits of the hash. */
-  return !x || (s->spec && s->spec >> 2 != ph__spec_hash(x->spec) >> 2);
+  return !ph__stop_is_of(s, x);
 }
 
 bool ph__stop_judge(ph_hub *h, ph_stopped *s, const ph_statics *previous) {

@@ -87,8 +87,10 @@ enum {
   PH_H_VOTE = 115,
   PH_H_PULL = 116, /* see durable/membership/transfer.c */
   PH_H_PULLED = 117,
-  PH_H_REMOVE = 118,     /* rows: see requests/remove.c */
-  PH_H_WAKE = 119,       /* child id: to the node where it sleeps or is queued */
+  PH_H_REMOVE = 118,  /* rows: see requests/remove.c */
+  PH_H_WAKE = 119,    /* child id: to the node where it sleeps or is queued */
+  PH_H_LISTING = 120, /* see requests/publish.h */
+  PH_H_LISTED = 121,
   PH_H_UPTIME = 124,     /* see view/probe.c */
   PH_H_SESSION = 125,    /* see durable/database/watch.c */
   PH_H_RANGES_SENT = 126 /* after all ENDED that answer a BUCKETS: see sync/early.c */

@@ -1,14 +1,16 @@
-/* The highest list of static children: how it comes to each node, and what comes of it. */
+/* What arbiters make of the lists of static children, and how the highest list reaches each node.
+ */
 #include "hub/internal.h"
+#include "hub/release.h"
 
 enum { SLICE = 1024, SLICE_BYTES = 64 * 1024 };
 
 /* ---- What the list says is done */
 
-/* of the row's starts, the one that is as the list says; NULL: none */
-static ph_intent *as_listed(ph_hub *h, const ph_row *r) {
+/* of the row's starts, the one that is as the entry says; NULL: none */
+static ph_intent *as_listed(ph_hub *h, const ph_row *r, ph_static *x) {
   ph_intent *in = r->live;
-  while (in && !ph__static_agrees(h, r, in->spec, in->meta)) in = in->next;
+  while (in && !ph__static_is(h, x, in->spec, in->meta)) in = in->next;
   return in;
 }
 
@@ -32,34 +34,87 @@ static bool may_replace(ph_hub *h, const ph_row *r, const ph_static *x) {
   return !r->live || r->live->spec->entry == e || ph__somebody_has(h, r, e);
 }
 
-/* The new start is told before the old one ends, so no node takes the child for stopped. */
-void ph__statics_row(ph_hub *h, ph_row *r) {
-  if (!h->view.agreed || h->view.meeting || h->life.stage != PH_WORKS ||
-      !ph__static_differs(h, r) || ph__arbiter_of(h, r->hash) != &h->self)
+static void end_starts(ph_hub *h, ph_row *r, const ph_intent *but) {
+  for (ph_intent *in = r->live, *next; in; in = next) {
+    next = in->next;
+    if (in == but || ph__end(h, r, in->num) == 0) continue;
+    ph__oom(h);
     return;
-  const ph_static *x = ph__static_of(h->statics.highest, r);
-  ph_intent *stays = x ? as_listed(h, r) : NULL;
-  if (x && !stays) {
+  }
+}
+
+/* The new start is told before the old one ends, so no node takes the child for stopped. */
+static void follow_entry(ph_hub *h, ph_row *r, ph_static *x) {
+  ph_intent *stays = as_listed(h, r, x);
+  if (!stays) {
     if (!may_replace(h, r, x)) return;
     ph__note(h, r->live ? "a list replaces a static child" : "a list starts a static child", r);
     stays = start(h, r, x);
-    if (!stays) {
-      ph__oom(h);
-      return;
-    }
   }
-  if (!x && PH_BROKEN(LEFT_OUT)) return;
-  if (!x) ph__note(h, "a list ends a static child", r);
+  stays ? end_starts(h, r, stays) : ph__oom(h);
+}
+
+static void follow_highest(ph_hub *h, ph_row *r) {
+  ph_static *x = ph__static_of(h->statics.highest, r);
+  if (x) {
+    follow_entry(h, r, x);
+    return;
+  }
+  if (PH_BROKEN(LEFT_OUT)) return;
+  ph__note(h, "a list ends a static child", r);
+  if (!ph__has_register(h, r)) {
+    end_starts(h, r, NULL);
+    return;
+  }
   for (ph_intent *in = r->live, *next; in; in = next) {
     next = in->next;
-    if (in == stays) continue;
-    if (!x && ph__has_register(h, r)) {
-      ph__remove_start(h, r, in->num, PH_CAUSE_UNLISTED);
-    } else if (ph__end(h, r, in->num)) {
-      ph__oom(h);
-      return;
-    }
+    ph__remove_start(h, r, in->num, PH_CAUSE_UNLISTED);
   }
+}
+
+/* No tombstone is written, so the saved state stays. The record keeps its register from being taken
+ * for that of a lost start, and reaches each node no later than the end. Nodes of 0.9.0 would make
+ * that mistake. A database marks the row instead: see ph__static_unlist. */
+static void retire(ph_hub *h, ph_row *r) {
+  ph_stopped removal = {.num = r->live->num, .over = true, .round = ph__next_round(r) + 1};
+  removal.keeps_state = ph__is_retired(r) || (!h->session && ph__has_register(h, r));
+  if (removal.keeps_state && !ph_hub_require_release(h, PH_RELEASE_0_10)) return;
+  if (ph__stopped_add(h, r, &removal) < 0) {
+    ph__oom(h);
+    return;
+  }
+  ph_logf(h->env, PH_LOG_INFO,
+          "hub %s: the static child %.*s ends, since no node lists it any more", h->id,
+          (int)r->id_len, r->id);
+  end_starts(h, r, NULL);
+}
+
+static bool end_stop(ph_hub *h, ph_row *r) {
+  ph_stopped over = *r->stopped;
+  over.over = true;
+  over.spec = 0;
+  if (ph__stopped_add(h, r, &over) < 0) return false;
+  ph__tell_stopped(h, r);
+  return true;
+}
+
+static void follow_listings(ph_hub *h, ph_row *r) {
+  ph_static *x = ph__entry_in_force(h, r);
+  if (ph__is_stopped(r) && (r->live || !end_stop(h, r))) return;
+  if (x)
+    follow_entry(h, r, x);
+  else if (r->live)
+    retire(h, r);
+  else
+    h->directory->unlist(h, r);
+}
+
+void ph__statics_row(ph_hub *h, ph_row *r) {
+  if (!h->view.agreed || h->view.meeting || h->life.stage != PH_WORKS) return;
+  bool differs =
+      ph__static_differs(h, r) || (ph__listing_differs(h, r) && ph__listings_are_complete(h));
+  if (!differs || ph__arbiter_of(h, r->hash) != &h->self) return;
+  h->statics.highest ? follow_highest(h, r) : follow_listings(h, r);
 }
 
 /* ---- The highest list */
@@ -94,6 +149,7 @@ static void take(ph_hub *h, ph_statics *l, bool own) {
   }
   h->registry.top ^= ph__statics_digest(old) ^ ph__statics_digest(l);
   h->statics.highest = l;
+  ph__listings_clear(h);
   ph__unstored(h, PH_RECORD_LIST, "", 0);
   ph__clock_saw(h, l->clock);
   judge_stops(h, old);
@@ -115,10 +171,22 @@ void ph__statics_forget(ph_hub *h) {
 }
 
 void ph__statics_free(ph_hub *h) {
+  ph__listings_clear(h);
   ph__statics_drop(h->statics.highest);
   ph__statics_drop(h->statics.own);
   ph__statics_drop(h->statics.durable);
   h->statics.highest = h->statics.own = h->statics.durable = NULL;
+}
+
+/* Marks some of the rows that may be static. True: there are more. */
+static bool compare_rows(ph_hub *h) {
+  for (int i = 0; i < SLICE && h->statics.compared_bucket < PH_BUCKETS;
+       h->statics.compared_bucket++)
+    PH_EACH(ph_row, r, &h->registry.buckets[h->statics.compared_bucket], bucket) {
+      i++;
+      if (!r->live || r->live->proposed) ph__row_dirty(h, r);
+    }
+  return h->statics.compared_bucket < PH_BUCKETS;
 }
 
 /* Looks at the rows of the listed children, which are made if need be, then at those of all others
@@ -135,45 +203,36 @@ static bool compare(ph_hub *h) {
     }
     ph__row_dirty(h, r);
   }
-  if (x) return true;
-  for (int i = 0; i < SLICE && h->statics.compared_bucket < PH_BUCKETS;
-       h->statics.compared_bucket++)
-    PH_EACH(ph_row, r, &h->registry.buckets[h->statics.compared_bucket], bucket) {
-      i++;
-      if (!r->live || r->live->proposed) ph__row_dirty(h, r);
-    }
-  return h->statics.compared_bucket < PH_BUCKETS;
+  return x || compare_rows(h);
 }
 
-/* A static child that the list lacks, or has with another spec or other metadata; NULL: none. */
-static const ph_row *find_mismatch(ph_hub *h, const ph_statics *l) {
-  for (size_t i = 0; i < PH_BUCKETS; i++)
-    PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket) {
-      if (!r->live || !r->live->proposed) continue;
-      ph_static *x = ph__static_of(l, r);
-      if (!x || !ph__static_is(h, x, r->live->spec, r->live->meta)) return r;
-    }
-  return NULL;
-}
-
-/* A list of version 0 only adds children. Its author may expect more of it. */
-static void warn_of_ignored_changes(ph_hub *h, const ph_statics *l) {
-  if (h->statics.highest || ph_index_count(&l->at) == 0) return;
-  const ph_row *r = find_mismatch(h, l);
-  if (!r) return;
-  ph_logf(h->env, PH_LOG_WARN,
-          "hub %s: the static child %.*s stays as it is, although this node's child_specs %s it; "
-          "to apply a changed list, raise child_specs_version",
-          h->id, (int)r->id_len, r->id, ph__static_of(l, r) ? "change" : "lack");
+/* Rows that differ are among the undecided ones, as are children that wait for a listing. */
+static void watch_listings(ph_hub *h) {
+  ph_listings *all = &h->listings;
+  bool is_complete = ph__listings_are_complete(h), apply = ph__listings_apply(h);
+  if (is_complete && !all->was_complete && h->registry.undecided_count) {
+    h->reconcile.undecided = h->registry.undecided_count;
+    ph__kick(h);
+  }
+  if (is_complete && h->view.agreed && (all->has_changed || apply != all->did_apply)) {
+    ph__listings_prune(h);
+    all->has_changed = false;
+    all->did_apply = apply;
+    h->statics.compared_bucket = 0;
+  }
+  all->was_complete = is_complete;
 }
 
 /* A hub comes with its list once it has heard of the others'. */
 bool ph__statics_slice(ph_hub *h) {
   ph_statics *own = h->statics.own;
+  if (h->listings.stage != PH_LISTINGS_UNUSED) {
+    watch_listings(h);
+    return h->listings.did_apply && compare_rows(h);
+  }
   if (own && h->statics.own_listed && h->view.settled && !h->turns.lossy && !h->rules.mismatch) {
     h->statics.own = NULL;
     if (own->version == 0) {
-      warn_of_ignored_changes(h, own);
       ph__statics_drop(own);
     } else {
       own->clock = ph__clock(h);

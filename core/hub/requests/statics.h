@@ -1,8 +1,8 @@
 /* Static children: those that the configurations of hubs name (child_specs).
  *
- * Such a list has a version. With version 0, the default, each hub proposes its children, and what
- * the cluster knows stays as it is, with a warning if the list differs. A list of a higher version
- * also changes what is there. The highest list is on every node, and is kept while the hub has one.
+ * Such a list has a version. With version 0, the default, each hub proposes its children, and the
+ * listings of all nodes decide about changes (registry/listings.h). A list of a higher version
+ * replaces them all. The highest list is on every node, and is kept while the hub has one.
  * The arbiter of each id compares the list with the row of that id: it starts what is missing,
  * unless it was stopped, replaces what has another spec or other metadata, and ends what the list
  * lacks.

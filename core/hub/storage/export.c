@@ -87,7 +87,7 @@ static int read_child(const exporter *x, const ph_row *r, saved *out) {
   if (in && !is_deleted(r, in, c) && !(in->proposed && ph__is_stopped(r)))
     *out = (saved){in->spec, in->meta, in->proposed, out->copy};
   else if (!in && c && ph__has_state(c) && ph__has_claims(r))
-    *out = (saved){c->spec, c->meta, false, out->copy};
+    *out = (saved){c->spec, c->meta, ph__is_retired(r), out->copy};
   return 0;
 }
 

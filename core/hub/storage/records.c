@@ -55,6 +55,23 @@ static void pack_ended(packer *p, const char *name, size_t n) {
   ph_buf_deinit(&range);
 }
 
+/* They are stored as the additions of a message STATICS without rows, which 0.9.0 ignores. */
+static void pack_listings(packer *p) {
+  ph_buf message, listings;
+  if (ph_list_empty(&p->h->listings.all)) return;
+  ph_buf_init(&listings, p->h->env);
+  ph__w_listings(p->h, &listings);
+  ph__head(p->h, &message, PH_H_STATICS, 5);
+  ph_w_array(&message, 0); /* nodes */
+  ph_w_array(&message, 0); /* specs */
+  ph_w_uint(&message, 0);
+  ph_w_bin(&message, "", 0); /* rows */
+  ph_w_bin(&message, ph_buf_at(&listings), ph_buf_size(&listings));
+  message.oom |= listings.oom;
+  append(p, &message);
+  ph_buf_deinit(&listings);
+}
+
 static void pack_list(packer *p) {
   const ph_statics *l = p->h->statics.highest;
   ph_index_iter it = {0};
@@ -95,6 +112,7 @@ static void pack(packer *p, ph_record_kind kind, const char *name, size_t n) {
     pack_ended(p, name, n);
     break;
   case PH_RECORD_LIST:
+    pack_listings(p);
     pack_list(p);
     break;
   case PH_RECORD_COMPANY:
@@ -170,6 +188,19 @@ static int read_company(ph_hub *h, ph_reader *r) {
   return err;
 }
 
+static int read_messages(ph_hub *h, ph_reader *r);
+
+static int read_statics(ph_hub *h, ph_reader *r) {
+  ph_reader start = *r;
+  ph_rows in;
+  int err = ph__rows_read(h, r, &in);
+  if (err) return err;
+  bool has_rows = ph_reader_left(&in.r) > 0;
+  ph_reader listings = in.more;
+  ph__rows_free(h, &in);
+  return has_rows ? ph__rows_each(h, &h->self, ph__on_static, &start) : read_messages(h, &listings);
+}
+
 static int read_message(ph_hub *h, const uint8_t *p, size_t n) {
   ph_reader r;
   uint32_t fields;
@@ -186,12 +217,23 @@ static int read_message(ph_hub *h, const uint8_t *p, size_t n) {
   case PH_H_LIST:
     return ph__on_list(h, &h->self, &r);
   case PH_H_STATICS:
-    return ph__rows_each(h, &h->self, ph__on_static, &r);
+    return read_statics(h, &r);
+  case PH_H_LISTING:
+    return ph__on_listing(h, &h->self, &r);
   case COMPANY:
     return read_company(h, &r);
   default:
     return ph__durable_read(h, type, &r);
   }
+}
+
+static int read_messages(ph_hub *h, ph_reader *r) {
+  const uint8_t *message;
+  size_t n;
+  int err = 0;
+  while (!err && ph_reader_left(r))
+    err = ph_r_value(r, &message, &n) ? PH_EMALFORMED : read_message(h, message, n);
+  return err;
 }
 
 /* A node without a name is the same node in each run, and its clock may have been set back. */
@@ -214,11 +256,8 @@ static int read_store(ph_hub *h, ph_store *store) {
   store->hub = h;
   while ((err = store->read(store, &value)) > 0) {
     ph_reader r;
-    const uint8_t *message;
-    size_t n;
     ph_reader_init(&r, value.p, value.n);
-    for (err = 0; !err && ph_reader_left(&r);)
-      err = ph_r_value(&r, &message, &n) ? PH_EMALFORMED : read_message(h, message, n);
+    err = read_messages(h, &r);
     if (err) break;
   }
   ph__exchange_end(h, &h->self);

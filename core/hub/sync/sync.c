@@ -31,6 +31,7 @@ void ph__exchange_end(ph_hub *h, ph_member *m) {
     m->out[i] = NULL;
   }
   ph__statics_drop(m->sync.list_in);
+  ph__statics_drop(m->sync.listing_in);
   ph__cursor_end(&m->sync.snap);
   m->sync =
       (ph_exchange){.round = m->sync.round, .round_at = m->sync.round_at, .vain = m->sync.vain};
@@ -102,6 +103,7 @@ void ph__exchange(ph_hub *h, ph_member *m) {
   ph__cursor_begin(h, &m->sync.snap);
   m->sync.tombs_due = true;
   ph__able_tell(h, m);
+  ph__listings_tell(h, m);
   m->sync.comparing = m->sync.spoke ? PH_ROUND_DUE : PH_ROUND_SNAP;
   m->sync.round_at = ph_now(h->env);
   ph__tell_view(h, m);

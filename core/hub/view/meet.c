@@ -64,12 +64,15 @@ static void forget_children(ph_hub *h) {
     PH_EACH(ph_row, r, &h->registry.buckets[b], bucket) ph__forget_unless_stopping(h, r);
   ph__stops_forget(h);
   ph__statics_forget(h);
+  PH_EACH_SAFE(ph_node_listing, x, &h->listings.all, all)
+    if (x != h->listings.own) ph__listing_drop(h, x);
 }
 
 /* The member no longer runs the hub, though its node may still be there. */
 static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   bool was = m->phase == PH_INCLUDED, known = ph__runs_hub(m), told = m->sent_rows;
   ph__deferred_drop(h, m);
+  ph__listings_parted(h, m);
   ph__durable_gone(h, m, false);
   if (known) h->members.hellos--;
   if (m->phase == PH_OBSERVES) h->members.observers--;

@@ -59,8 +59,10 @@ static void create(ph_hub *h, ph_filing *f) {
   const ph_change *c = &f->change;
   ph_key meta = c->meta ? (ph_key){c->meta->data, c->meta->len} : (ph_key){0};
   ph_key spec = {c->spec->blob, c->spec->blob_len};
+  bool is_unlisted = ph__listings_are_complete(h) && ph__is_unlisted(h, f->query.op.id);
   submit(h, f, CREATES,
-         (ph_db_op){.kind = PH_DB_CREATE, .n = token_of(h, f), .a = spec, .b = meta});
+         (ph_db_op){
+             .kind = PH_DB_CREATE, .n = token_of(h, f), .m = is_unlisted, .a = spec, .b = meta});
 }
 
 /* Messages that need the child ask its arbiter again, whatever has become of their start. */

@@ -83,6 +83,8 @@ bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op
   if (!in->proposed || !ph__static_agrees(h, r, in->spec, in->meta)) return false;
   op->n = ph__list_version(h);
   op->m = ph__static_hash(ph__spec_hash(in->spec));
+  ph_static *x = ph__listings_apply(h) ? ph__entry_in_force(h, r) : NULL;
+  if (x && ph__static_is(h, x, in->spec, in->meta)) op->m = -op->m;
   op->a = (ph_key){in->spec->blob, in->spec->blob_len};
   op->b = in->meta ? (ph_key){in->meta->data, in->meta->len} : (ph_key){0};
   return true;
@@ -107,6 +109,7 @@ void ph__static_unlist(ph_hub *h, const ph_row *r) {
   memcpy(x->id, r->id, r->id_len);
   x->query.op =
       (ph_db_op){.kind = PH_DB_UNLIST, .id = {x->id, r->id_len}, .n = ph__list_version(h)};
+  x->query.op.m = !h->statics.highest;
   x->query.done = unlisted;
   ph_hub_query(h, &x->query);
 }

@@ -22,7 +22,8 @@ static bool is_passed_on(const ph_reg *reg, ph_number num) {
 }
 
 /* Another start inherits or merges the state if the start was withdrawn or superseded, and if it
- * was a static child whose spec has changed. A tombstone leaves nothing to merge. */
+ * was a static child whose spec has changed, or that has left the lists. A tombstone leaves nothing
+ * to merge. */
 bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num) {
   const ph_row *r = reg->row;
   if (!ph__is_ended(h, num)) return false;
@@ -30,8 +31,9 @@ bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num) {
   if (ph__is_withdrawn(r, num)) return false;
   if (r->live && is_superseded(h, r, num)) return false;
   if (r->live && !ph__roster_size(h) && is_passed_on(reg, num)) return false;
-  if (!r->live || !r->live->proposed || (r->stopped && ph_number_eq(r->stopped->num, num)))
-    return true;
+  bool was_stopped = r->stopped && ph_number_eq(r->stopped->num, num);
+  bool has_new_spec = r->live && r->live->proposed && !was_stopped;
+  if (!has_new_spec && !ph__is_retired(r)) return true;
   const ph_claim *last = ph__highest_committed(reg);
   return (last && !ph__is_ended(h, last->num)) || PH_BROKEN(SPEC);
 }
@@ -59,7 +61,8 @@ static void tidy_import(ph_hub *h, ph_copy *c) {
   /* The others may know no later claim than the one under which this node wrote the copy. */
   bool has_lost = last && !(last->flags & PH_CLAIM_DELETED) && !ph__is_ended(h, last->num) &&
                   ph__epoch_compare(last->epoch, c->epoch) != 0 && !may_be_last_resort(h, c);
-  bool is_unwanted = !c->reg->row->live && ph__is_unattended(c->reg->row);
+  const ph_row *r = c->reg->row;
+  bool is_unwanted = !r->live && !ph__is_retired(r) && ph__is_unattended(r);
   if (!has_lost && !is_unwanted && !ph__is_obsolete(h, c->reg, c->num)) return;
   if (c->kind != PH_COPY_CONTESTED || ph__report_copy(h, c, "another cluster has the same child"))
     ph__copy_drop(h, c);
@@ -71,7 +74,8 @@ static void drop_ended(ph_hub *h, ph_reg *reg) {
     next = c->next;
     ph_copy *copy = ph__copy_find(reg, c->epoch);
     /* The ended numbers of a forgotten requester may go before the orphan's time is over. */
-    bool has_expired = copy && copy->is_orphan && !ph__ended_find(reg->row, c->num);
+    bool has_expired =
+        copy && copy->is_orphan && !ph__is_retired(reg->row) && !ph__ended_find(reg->row, c->num);
     if (!has_expired && !ph__is_obsolete(h, reg, c->num)) continue;
     bool is_loss = copy && (copy->is_orphan || (copy->may_be_fork && !has_tombstone(reg, c->num)));
     if (is_loss &&
