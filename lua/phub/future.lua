@@ -207,7 +207,8 @@ function Future:await(timeout)
     if not in_time and not self.state then
       forget(waiters, ref)
       missed(self)
-      return nil, core.error("timeout", "the future is not done in time")
+      local deadlock = job and core.async_circle(job.worker)
+      return nil, core.error("timeout", "the future is not done in time" .. (deadlock and ": " .. deadlock or ""))
     end
   end
   return outcome(self)

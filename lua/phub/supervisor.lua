@@ -8,6 +8,7 @@ local callable = require "phub.internal.callable"
 local core = require "phub.core"
 require "phub.internal.error"
 local schema = require "phub.internal.schema"
+local senders = require "phub.internal.senders"
 
 local ID_BYTES = 1024
 
@@ -168,6 +169,7 @@ function supervisor.start_link(given)
   if key ~= nil then return refuse_config(key, message) end
   local children, err = read_children(rawget(given, "children") or {})
   if not children then return nil, err end
+  senders.note_spawn()
   return core.sup_start({
     strategy = rawget(given, "strategy") or "one_for_one",
     max_restarts = math.tointeger(rawget(given, "max_restarts") or 3),
@@ -192,6 +194,7 @@ function supervisor.start_child(sup, spec)
   if type(spec) ~= "table" then schema.argerror(2, "start_child", "table", spec) end
   local child, err = read_spec(spec)
   if not child then return nil, err end
+  senders.note_spawn()
   return core.sup_start_child(sup, child)
 end
 

@@ -20,6 +20,7 @@ local function setup()
     finished = function(ms) return future.async(mail.send, ms), process.sleep(2 * ms) end,
     remote = function(ms) phub.node.async(phub.node.list()[1], "mail", "send", ms) end,
     spawned = function(ms) pcall(process.spawn, mail.send, ms) end,
+    supervisor = function() assert(phub.supervisor.start_link { children = {} }) end,
     server = function() phub.gen_server.start { init = function() return {} end } end,
   }
   phub.gateway.route("POST /{how}/{ms}", function(request)
@@ -47,7 +48,7 @@ describe("work that a route starts", function()
     for _, case in ipairs {
       { "nothing", 503, 0 }, { "given_up", 503, 0 }, { "cancelled", 503, 0 }, { "finished", 503, 1 },
       { "unawaited", 504, 1 }, { "observed", 504, 1 }, { "nested", 504, 1 }, { "remote", 504, 1 },
-      { "spawned", 504, 1 }, { "server", 504, 0 },
+      { "spawned", 504, 1 }, { "server", 504, 0 }, { "supervisor", 504, 0 },
     } do
       local before = sent()
       local status = post("/" .. case[1] .. "/100?fail=1")

@@ -290,6 +290,43 @@ describe("node.async", function()
     assert.equal(0, running(cluster[2]))
   end)
 
+  it("does not hold up that stop through a future.async that its caller has given up", function()
+    local server = cluster[2]:run(function()
+      return phub.gen_server.start { init = function() return {} end, handle_call = package.loaded.work.hang }
+    end)
+    local began = cluster:now()
+    cluster[1]:run(function(other)
+      phub.future.async(function() return phub.node.async(other, "work", "hang"):await() end):await(100)
+      phub.future.async(phub.gen_server.call, server, "hang", math.huge):await(100)
+      assert(phub.node.stop())
+    end, cluster[2].name)
+    assert.is_true(cluster:now() - began < 1000)
+  end)
+
+  it("is part of a deadlock, which the first wait to expire names", function()
+    cluster[2]:run(function() package.loaded.work.call = phub.gen_server.call end)
+    local errors = cluster[1]:run(function(other)
+      local server = assert(phub.gen_server.start { init = function() return {} end, handle_call = function(_, wait)
+        if wait == "back" then return true end
+        local self = phub.process.self()
+        local future <close> = wait.is_local and phub.future.async(phub.gen_server.call, self, "back", 2000)
+          or phub.node.async(other, "work", "call", self, "back", 2000)
+        return { select(2, future:await(wait.ms)) }
+      end })
+      local errors = {}
+      for i, wait in ipairs { {}, { ms = 1000 }, { ms = 1000, is_local = true } } do
+        errors[i] = tostring(phub.gen_server.call(server, wait)[1]):gsub("<.->", "PID")
+      end
+      return errors
+    end, cluster[2].name)
+    local CYCLE = "these processes wait for each other's replies: "
+    assert.same({
+      "circular_call: " .. CYCLE .. "PID, PID",
+      "timeout: the future is not done in time: " .. CYCLE .. "PID, PID",
+      "timeout: the future is not done in time: " .. CYCLE .. "PID",
+    }, errors)
+  end)
+
   it("runs the function once on a node that answers late", function()
     cluster[2]:pause()
     cluster[1]:run(function(other)

@@ -183,6 +183,19 @@ end)
 ---@return boolean
 function async.is_exit(err) return err.code == "exit" and err.message == EXITED and not err.forwarded end
 
+--- The error of a future or of an offloaded function counts as if its caller had raised what it carries.
+---@param raised any
+---@param traceback string
+---@return any
+---@return string
+function async.unwrap(raised, traceback)
+  if not errors.is(raised) or raised.forwarded then return raised, traceback end
+  local reason = raised.reason
+  if raised.code == "rejected" then return reason, traceback end
+  if raised.code ~= "raised" or type(reason) ~= "table" then return raised, traceback end
+  return async.unwrap(reason[2], type(reason[3]) == "string" and "\n" .. reason[3] or traceback)
+end
+
 -- ---- Starts
 
 ---@param err any
@@ -310,6 +323,19 @@ end
 ---@param worker phub.pid
 ---@return phub.async.job?
 function async.job_of(worker) return of_worker[worker] end
+
+--- All running jobs, by worker. The table must not be changed.
+---@return table<phub.pid, phub.async.job>
+function async.jobs() return of_worker end
+
+--- True if every wait for the job has ended, or if only a job of which that is true waits for it.
+---@param job phub.async.job
+---@return boolean
+function async.is_given_up(job)
+  local outer = job.waiters == 1 and job.is_awaited_by_owner and of_worker[job.owner.pid]
+  if outer then return async.is_given_up(outer) end
+  return job.waiters == 0 and job.is_observed
+end
 
 --- The running jobs of a process. The list must not be changed.
 ---@param pid phub.pid

@@ -8,6 +8,7 @@ local senders = {}
 ---@class phub.sender
 ---@field owner_of fun(self: phub.sender, key: string): string?  nil: anybody may repeat this idempotency key
 ---@field note_spawn fun(self: phub.sender)  the program has started work whose effects nobody follows
+---@field note_cookies fun(self: phub.sender, text: string)  phub.http has joined these cookies of a response
 
 local MIN_SWEEP = 64
 
@@ -23,7 +24,7 @@ local function sweep()
   until_sweep = MIN_SWEEP + living
 end
 
----@param pid? phub.pid  nil for a server or a supervisor
+---@param pid? phub.pid  nil for a server
 ---@param sender phub.sender
 local function inherit(pid, sender)
   if not program.is_phub_frame(3) then sender:note_spawn() end -- level 2 is the function that spawns
@@ -42,5 +43,11 @@ end
 
 ---@return phub.sender?
 function senders.current() return of_process[core.self()] end
+
+--- The program has started work whose effects nobody follows.
+function senders.note_spawn()
+  local sender = senders.current()
+  if sender then sender:note_spawn() end
+end
 
 return senders

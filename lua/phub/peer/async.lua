@@ -16,9 +16,9 @@ local remote = {}
 ---@field name string
 ---@field arguments { n: integer, [integer]: any }
 ---@field is_repeatable boolean  a replay of the caller's callback would request it again
+---@field caller? phub.pid  that is blocked by the job, for the search for deadlocks. 0.9.0 sends none
 
 local guards = {} ---@type table<phub.pid, phub.pid>  by requester
-local calling = {} ---@type table<phub.pid, true>  the requesters that wait for their guard's reply
 
 -- Removes a key from a table when it is closed.
 local Entry = { __close = function(entry) entry.from[entry.key] = nil end }
@@ -45,6 +45,7 @@ local function guard(requester)
   local job = future.job
   if job then
     async.observe(job) -- the requester's node logs what is lost
+    core.async_serve(call[3].caller or requester, job.worker)
     local finished = assert(core.monitor(job.worker))
     local down = core.receive(function(message)
       return type(message) == "table" and (message[2] == monitor or message[2] == finished)
@@ -75,8 +76,7 @@ end
 local function request(node, job)
   local pid, err = ask.until_answered(node, { "async", core.self() })
   if not pid then return nil, err end
-  local _ <close> = setmetatable({ from = calling, key = core.self() }, Entry)
-  calling[core.self()] = true
+  job.caller = core.async_principal()
   local outcome, problem = core.server_call(pid, job, math.huge)
   if not outcome then return nil, problem end
   return outcome.value, outcome.err
@@ -99,8 +99,7 @@ end
 ---@param ... any
 ---@return phub.future.object
 function remote.start(node, module, name, ...)
-  local sender = senders.current()
-  if sender then sender:note_spawn() end
+  senders.note_spawn()
   return async.start("node.async", function(...)
     local job = { module = module, name = name, arguments = table.pack(...) }
     job.is_repeatable = core.once_is_intercepted()
@@ -111,19 +110,29 @@ end
 
 local was_unawaited = false
 
+--- A future.async that was never awaited counts as a process of its own, whose calls are waited for.
+---@param job phub.async.job
+---@return boolean
+local function has_unawaited_call(job)
+  local is_unawaited = async.is_given_up(job) or job.name == "node.async" and job.waiters == 0
+  local call = is_unawaited and core.pending_call(job.worker)
+  return call and call.node and call.node ~= core.node_self() or false
+end
+
 --- A leaving node polls this while calls are open. Once all of them are for functions that nobody awaits, these end.
 --- That must hold twice in a row, since a process that has just got one result may go on to await the next.
 function remote.end_unawaited()
   local unawaited = {}
-  for requester in pairs(calling) do
-    local job = async.job_of(requester)
-    if job and job.waiters == 0 then unawaited[#unawaited + 1] = job end
+  for _, job in pairs(async.jobs()) do
+    if has_unawaited_call(job) then unawaited[#unawaited + 1] = job end
   end
   local is_unawaited = #unawaited >= core.node_calls()
   local is_due = is_unawaited and was_unawaited
   was_unawaited = is_unawaited and not is_due
   for _, job in ipairs(is_due and unawaited or {}) do
-    async.abort(job, core.error("noconnection", "this node has left the cluster"), "its node has left the cluster")
+    if job.future.job then -- otherwise it has ended with an earlier one
+      async.abort(job, core.error("noconnection", "this node has left the cluster"), "its node has left the cluster")
+    end
   end
 end
 

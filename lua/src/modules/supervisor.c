@@ -9,7 +9,6 @@
 
 #include "modules/modules.h"
 #include "proc/supervisor.h"
-#include "process/heritage.h"
 #include "process/outbox.h"
 
 typedef struct starting starting;
@@ -389,7 +388,6 @@ static int start_now(lua_State *L) {
                       .look = answer_look};
   luaL_checkstack(L, 10, NULL);
   lph_task *t = lph_wait_begin(L, ctx);
-  if (!lph_bequeath(L, ctx, 0)) return lph_error(L, PH_ENOMEM, NULL);
   int err = ph_sup_new(ctx->sys, &cfg, &host, lph_self(ctx), &sup);
   if (err) return lph_error(L, err, NULL);
   ph_proc *p = ph_sup_proc(sup);

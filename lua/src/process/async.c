@@ -13,6 +13,7 @@ typedef struct record {
   ph_pid pid;
   ph_pid owner;           /* of a worker */
   ph_pid awaiter;         /* of a worker: the last process that has begun to wait for it */
+  ph_pid client;          /* of a guard, which waits for `only` until it ends */
   const ph_bytes *reason; /* while a worker ends */
   uint32_t workers;       /* that it has started, and that have not ended */
   bool is_owner;          /* it has had workers */
@@ -127,8 +128,13 @@ void lph_async_note_wait(lua_State *L, const lph_task *t, int idx, bool is_any) 
 
 lph_awaited lph_async_awaited(const lph_task *t) {
   const record *r = t->proc ? record_of(t->proc->p) : NULL;
-  bool is_current = r && t->w.state == PH_W_WAITING && t->w.obj.ref == r->wait;
+  bool is_current = r && (r->client || (t->w.state == PH_W_WAITING && t->w.obj.ref == r->wait));
   return is_current ? r->awaited : (lph_awaited){0};
+}
+
+ph_pid lph_async_client(const ph_proc *p) {
+  const record *r = record_of(p);
+  return r ? r->client : 0;
 }
 
 static bool includes(lph_awaited awaited, ph_pid worker) {
@@ -218,11 +224,36 @@ static int async_caller(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg functions[] = {{"async_on_exit", async_on_exit},
-                                     {"async_tie", async_tie},
-                                     {"async_kill", async_kill},
-                                     {"async_caller", async_caller},
-                                     {NULL, NULL}};
+/* async_principal() -> the outermost process that waits for the caller without a time limit */
+static int async_principal(lua_State *L) {
+  lph_push_pid(L, lph_async_principal(lph_get(L)->cur, PH_NEVER));
+  return 1;
+}
+
+/* async_serve(client, worker): the caller, which owns the worker, now waits for it for the client
+ */
+static int async_serve(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  ph_pid client = lph_check_pid(L, 1);
+  record *worker = find(ctx->sys, lph_check_pid(L, 2));
+  record *guard = find(ctx->sys, lph_self(ctx));
+  if (!worker || !guard) return 0;
+  read_workers(L, guard, 2);
+  guard->client = client;
+  worker->awaiter = guard->pid;
+  return 0;
+}
+
+/* async_circle(worker) -> a text, if the worker waits for the caller */
+static int async_circle(lua_State *L) {
+  return lph_circle_push_text(L, lph_get(L)->cur, lph_check_pid(L, 1));
+}
+
+static const luaL_Reg functions[] = {
+    {"async_on_exit", async_on_exit},     {"async_tie", async_tie},
+    {"async_kill", async_kill},           {"async_caller", async_caller},
+    {"async_principal", async_principal}, {"async_serve", async_serve},
+    {"async_circle", async_circle},       {NULL, NULL}};
 
 void lph_open_async(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);

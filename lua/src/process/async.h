@@ -31,6 +31,12 @@ static inline ph_pid lph_call_sender(const lph_task *t, bool is_remote, uint64_t
   return is_remote ? lph_async_principal(t, due) : t->self;
 }
 
+/* The process of another node that waits for p, the guard of its node.async; or 0. */
+ph_pid lph_async_client(const ph_proc *p);
+/* Pushes the text for the circle that t has been part of while it awaited this worker, if there is
+ * one. [-0, +(0|1)] */
+bool lph_circle_push_text(lua_State *L, const lph_task *t, ph_pid worker);
+
 bool lph_async_has_workers(const ph_proc *owner);
 void lph_async_note_return(const ph_proc *p); /* its body has returned without an error */
 void lph_async_note_exit(const ph_proc *p, const ph_bytes *reason); /* from ph_behaviour.ended */

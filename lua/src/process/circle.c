@@ -42,6 +42,7 @@ static bool waits_for(const lph_task *t, ph_pid other) {
   ph_sys *s = t->ctx->sys;
   const ph_proc *p = ph_proc_find(s, t->self);
   if (!p) return false;
+  if (lph_async_client(p) == other) return true;
   if (t->request && is_call_of(s, t->request, other)) return true;
   const ph_msg *m = p->mailbox.head;
   for (int n = 0; m && n < UNREAD; n++, m = m->next)
@@ -116,16 +117,25 @@ static void drop_workers(search *x) {
   x->length = count;
 }
 
-/* True if the wait of t closes a circle, whose processes are then the path of x. */
-static bool find(search *x, const lph_task *t, bool for_ever) {
-  if (!lph_waits_itself(t)) return false;
+static void drop(search *x, ph_pid pid) {
+  int count = 0;
+  for (int i = 0; i < x->length; i++)
+    if (x->path[i] != pid) x->path[count++] = x->path[i];
+  x->length = count;
+}
+
+/* True if the wait of t closes a circle, whose processes are then the path of x.
+ * worker: for which t has waited until now, or 0 for its current wait. */
+static bool find(search *x, const lph_task *t, ph_pid worker, bool for_ever) {
+  if (!lph_waits_itself(t) || worker == t->self) return false;
   x->start = t;
   x->for_ever = for_ever;
   x->steps = x->calls = 0;
   x->path[0] = t->self;
   x->length = 1;
-  if (!follow(x, t)) return false;
+  if (!(worker ? leads_back(x, worker) : follow(x, t))) return false;
   drop_workers(x);
+  drop(x, worker);
   return true;
 }
 
@@ -141,21 +151,35 @@ static void describe(lph_ctx *ctx, const ph_pid *pids, int n, char *out, size_t 
 
 static const char explains[] = "these processes wait for each other's replies: ";
 
-bool lph_circle_error(lua_State *L, const lph_task *t) {
+enum { TEXT_SIZE = sizeof explains + MOST * PH_PROC_TEXT };
+
+static bool explain(const lph_task *t, ph_pid worker, char text[TEXT_SIZE]) {
   search x;
-  char text[sizeof explains + MOST * PH_PROC_TEXT];
-  if (!find(&x, t, false)) return false;
+  if (!find(&x, t, worker, false)) return false;
   memcpy(text, explains, sizeof explains);
-  describe(t->ctx, x.path, x.length, text + sizeof explains - 1, sizeof text - sizeof explains + 1);
+  describe(t->ctx, x.path, x.length, text + sizeof explains - 1, TEXT_SIZE - sizeof explains + 1);
+  return true;
+}
+
+bool lph_circle_error(lua_State *L, const lph_task *t) {
+  char text[TEXT_SIZE];
+  if (!explain(t, 0, text)) return false;
   lua_pushnil(L);
   lph_push_error_code(L, "circular_call", text);
+  return true;
+}
+
+bool lph_circle_push_text(lua_State *L, const lph_task *t, ph_pid worker) {
+  char text[TEXT_SIZE];
+  if (!explain(t, worker, text)) return false;
+  lua_pushstring(L, text);
   return true;
 }
 
 void lph_circle_log(const lph_task *t) {
   search x;
   char text[700];
-  if (!find(&x, t, true)) return;
+  if (!find(&x, t, 0, true)) return;
   describe(t->ctx, x.path, x.length, text, sizeof text);
   ph_logf(t->ctx->env, PH_LOG_WARN, "without a time limit %s%s", explains, text);
 }
