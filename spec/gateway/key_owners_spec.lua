@@ -41,6 +41,12 @@ local APP = [[
     opened:on_done(function() done:resolve(reply(take(key_of(request))).json) end)
     return { json = true }
   end)
+  gateway.route("POST /take/unawaited", function(request)
+    local done = phub.future.new()
+    table.insert(late, done)
+    phub.future.async(function() return opened:await() and done:resolve(reply(take(key_of(request))).json) end)
+    return { json = true }
+  end)
   gateway.route("POST /open", function()
     opened:resolve(true)
     return { json = phub.future.all(late) }
@@ -84,6 +90,11 @@ describe("a route's idempotency key", function()
   it("keeps its owner after the request if the client has chosen it", function()
     for _, user in ipairs { "ann", "bob", "ann" } do take(user, "k", "/take/later") end
     assert.same({ 1, "key_reused", 1 }, take("eve", nil, "/open"))
+  end)
+
+  it("keeps its owner in a future.async that goes on after the answer", function()
+    for _, user in ipairs { "ann", "bob" } do take(user, nil, "/take/unawaited?key=job1") end
+    assert.same({ 1, "key_reused" }, take("eve", nil, "/open"))
   end)
 
   it("has no owner in a process that outlives the request, and may work for others", function()

@@ -47,13 +47,15 @@ describe("a route", function()
     local fetch = ([[local response = require "phub.http".request {
       method = "POST", url = %q, body = "return { headers = { ['Set-Cookie'] = { 'a=1', 'b=2' } } }" }
     ]]):format(node.url .. "/run")
-    local connection <close> = node:connect():send("POST", "/run", fetch .. "return response")
-    local cookies = {}
-    repeat
-      local line = connection:line()
-      cookies[#cookies + 1] = line:match "^set%-cookie: (.*)"
-    until line == ""
-    assert.same({ "a=1", "b=2" }, cookies)
+    for _, result in ipairs { "response", '{ headers = { ["Set-Cookie"] = response.headers["set-cookie"] } }' } do
+      local connection <close> = node:connect():send("POST", "/run", fetch .. "return " .. result)
+      local cookies = {}
+      repeat
+        local line = connection:line()
+        cookies[#cookies + 1] = line:match "^[Ss]et%-[Cc]ookie: (.*)"
+      until line == ""
+      assert.same({ "a=1", "b=2" }, cookies)
+    end
     assert.equal(500, (run(node, fetch .. 'response.headers["set-cookie"] = "a=1\\nc=3" return response')))
   end)
 
@@ -308,6 +310,21 @@ describe("routes", function()
     idle:send("POST", "/run", "gate.is_open = true return { json = assert(Account 'a':paid(1)) }")
     assert.equal(200, (idle:response()))
     assert.equal("over", (select(2, running:response())))
+  end)
+
+  it("finish the functions that they have left running in an orderly stop", function()
+    local node = gateway.serve(APP)
+    assert.equal(202, (run(node, [[
+      local phub = require "phub"
+      phub.future.async(function()
+        while phub.http.request { url = "]] .. node.url .. [[/echo/a" } do phub.process.sleep(10) end
+        phub.process.sleep(1000)
+        io.stderr:write(assert(Account "a":paid(1)) and "has paid late\n")
+      end)
+      return { status = 202 }]])))
+    node.process:signal "term"
+    assert.same({ code = 143 }, node.process:wait(gateway.MS))
+    assert.matches("has paid late", node.process.errors)
   end)
 
   it("are refused at the start if they are malformed, repeated or hidden", function()

@@ -35,6 +35,7 @@ describe("a token", function()
     end
     local user = verify [["sub":"ann","name":"\ud83d\ude00 \\ud83d \"1 \ud83d","id":18446744073709551615,"n":[7,1e30] ]]
     assert.same({ '😀 \\ud83d "1 \u{FFFD}', "18446744073709551615", { 7, 1e30 } }, { user.name, user.id, user.n })
+    assert.equal("-1e999", verify [["sub":"ann","n":-1e999]].n)
     assert.matches("sub has half of a character", verify [["sub":"ann\ud83d"]])
     assert.matches("payload cannot be read: duplicate", verify [["sub":"ann","sub":"bob"]])
   end)

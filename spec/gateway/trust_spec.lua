@@ -168,6 +168,22 @@ describe("a gateway that trusts a provider", function()
     assert.matches("cannot be fetched: [^\n]* the status 404", log)
   end)
 
+  it("counts the wait for keys towards a request's timeout", function()
+    local provider = start_provider { keys = { "ec1" } }
+    local token, keys = provider:sign "ec1", provider:ask "keys"
+    local metadata = provider:ask ".well-known/openid-configuration"
+    local cluster <close> = testing.cluster { nodes = 1, actors = provider:program(), time = os.time() * 1000,
+      http = function(got) return { json = got.url == metadata.jwks_uri and keys or metadata, delay = 2000 } end }
+    cluster[1]:run(function()
+      require "phub.gateway".route("GET /hang", function(request)
+        require "phub.process".sleep(request.user and math.huge or 0)
+      end)
+    end)
+    local began = cluster:now()
+    assert.equal(504, cluster[1]:request { path = "/hang", headers = { Authorization = "Bearer " .. token } }.status)
+    assert.near(10000, cluster:now() - began, 200)
+  end)
+
   it("needs a secret, an audience and a secure issuer", function()
     local file = folders.new() .. "/app.lua"
     for message, options in pairs {

@@ -22,6 +22,7 @@ local POLL_MS = 10
 ---@field headers table<string, string|false>  by name in lower case; false if the header is repeated
 ---@field repeated? table<string, string[]>  the values of the repeated headers
 ---@field query table<string, string[]>  set by the router
+---@field timeout? number  what is left of the gateway's, after a wait for a provider's keys
 ---@field is_backend? boolean  set for a route, where a request without a user may also be a stranger's
 ---@field type_label string  for metrics: a declared type, or ""
 ---@field method_label string  for metrics: a public method, the name of an endpoint, a route's pattern, or ""
@@ -86,7 +87,7 @@ function Pending:__close()
   self.server:schedule_turn()
 end
 
---- The request's process was killed in `allow`, so nothing has run.
+--- The request's process was killed by the watchdog, so no call has run.
 ---@package
 ---@param handle lightuserdata
 ---@param request phub.gateway.request

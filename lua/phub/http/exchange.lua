@@ -4,9 +4,9 @@
 -- descriptor and wakes the others when their transfers finish or have data. A leader that leaves, or that passes data to
 -- the program, wakes a successor. One that vanishes without closing its variables, as an abandoned coroutine does, is
 -- replaced after LEASE_MS.
-local cookies = require "phub.http.cookies"
 local core = require "phub.core"
 require "phub.future"
+local senders = require "phub.internal.senders"
 
 local exchange = {}
 
@@ -90,8 +90,9 @@ local function parse_headers(head)
       table.insert(lists[name], value:match "^.*[^ \t]" or "")
     end
   end
-  for name, list in next, lists do headers[name] = table.concat(list, ", ") end
-  if lists["set-cookie"] then cookies.set(headers, lists["set-cookie"]) end
+  for name, list in next, lists do headers[name] = table.concat(list, name == "set-cookie" and "\n" or ", ") end
+  local sender = headers["set-cookie"] and senders.current()
+  if sender then sender:note_cookies(headers["set-cookie"]) end
   return headers
 end
 

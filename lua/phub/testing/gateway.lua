@@ -1,4 +1,5 @@
 -- `node:request`: a request takes the gateway's way from the router on, without a socket.
+local async = require "phub.internal.async"
 local core = require "phub.core"
 local json = require "phub.json"
 local schema = require "phub.internal.schema"
@@ -117,8 +118,11 @@ function gateway.route(given)
     method = (given.method or body and "POST" or "GET"):upper(), target = given.path, version = "HTTP/1.1",
     headers = headers, body = body or "", address = given.address or "127.0.0.1", type_label = "", method_label = "",
   }
-  local reply = require "phub.gateway.router"(request, config)
-  return reply, request.lease
+  local router = require "phub.gateway.router"
+  -- In a process of its own, which the gateway's watchdog may kill.
+  local reply, err = async.start("a request", function() return router(request, config) end):await()
+  if request.overdue then reply = require "phub.gateway.http.response".failure(request.overdue) end
+  return reply or error(async.unwrap(err, ""), 0), request.lease
 end
 
 ---@param given phub.testing.gateway_request

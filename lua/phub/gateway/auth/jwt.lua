@@ -44,20 +44,21 @@ end
 
 ---@param number string
 ---@return string?
-local function quote_large_integer(number)
-  local is_too_large = number:find "^%-?%d+$" and math.type(tonumber(number)) == "float"
+local function quote_large_number(number)
+  local value = tonumber(number) or 0
+  local is_too_large = math.type(value) == "float" and (number:find "^%-?%d+$" or math.abs(value) == math.huge)
   return is_too_large and '"' .. number .. '"' or nil
 end
 
 --- JSON permits two values that Lua cannot hold, and a claim that the program never reads must not lock its user out.
---- Half of a surrogate pair becomes U+FFFD. An integer beyond 64 bits becomes the string of its digits, which is exact.
+--- Half of a surrogate pair becomes U+FFFD. A number beyond 64 bits becomes its text, which is exact.
 ---@param text string
 ---@return string
 ---@return boolean has_lost_characters
 local function rewrite_unreadable_values(text)
   text = text:gsub("\\.", PLAIN_ESCAPES) -- each quote now delimits a string, and each backslash begins an escape
   text = text:gsub('([^"]*)("?[^"]*"?)', function(outside, quoted)
-    return outside:gsub("%-?%d[%d.eE+-]*", quote_large_integer) .. quoted
+    return outside:gsub("%-?%d[%d.eE+-]*", quote_large_number) .. quoted
   end)
   text = text:gsub("\\u([dD][89abAB]%x%x)\\u([dD][c-fC-F]%x%x)", join_surrogates)
   local repaired, halves = text:gsub("\\u[dD][89a-fA-F]%x%x", REPLACEMENT)

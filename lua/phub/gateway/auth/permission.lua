@@ -1,5 +1,6 @@
 -- Asks an actor type's `allow` what a user may do.
 local admission = require "phub.gateway.limits.admission"
+local async = require "phub.internal.async"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 local failure = require "phub.gateway.base.failure"
@@ -7,6 +8,7 @@ local registry = require "phub.actor.base.registry"
 local states = require "phub.actor.state.states"
 local turns = require "phub.gateway.limits.turns"
 local undecided = require "phub.gateway.auth.undecided"
+local watchdog = require "phub.gateway.limits.watchdog"
 
 local permission = {}
 
@@ -66,16 +68,19 @@ function permission.check(user, def, name, action, state)
     ok, verdict, err = xpcall(allow, traceback, user, name, action, state or states.adopt(def, core.copy(def.state)))
   end
   if ok and verdict == true then return nil end
-  local cause = verdict or err --[[@as any]]
+  local returned = verdict or err
+  local cause, trace = async.unwrap(returned, "")
   if errors.is(cause) and cause.code ~= "refused" then return undecided.because_of(def, cause) end
-  if not ok then core.log("error", ("gateway: allow of %s has failed: %s"):format(def.name, core.text(verdict))) end
+  if not ok or trace ~= "" then
+    core.log("error", ("gateway: allow of %s has failed: %s%s"):format(def.name, core.text(cause), trace))
+  end
   return forbidden(("the function allow of %s has not returned true"):format(def.name))
 end
 
 -- ---- within a request's time ---------------------------------------------------------------------
 
 --- The part of `check` that needs no state. The caller has to ask an `allow` that takes the state later.
---- After the timeout, the calling process is killed (undecided.lua).
+--- After the timeout, the calling process is killed (watchdog.lua).
 ---@param caller phub.gateway.asker
 ---@param timeout number
 ---@param def phub.actor.definition
@@ -85,9 +90,9 @@ end
 function permission.check_without_state(caller, timeout, def, name, action)
   local user = not def.allow_takes_state and caller.user or nil
   if not user then return permission.check(nil, def, name, action) end
-  local pid = undecided.begin_limit(caller, timeout, def)
+  local pid = watchdog.begin_limit(caller, timeout, undecided.overdue, def)
   local denial = permission.check(user, def, name, action)
-  undecided.end_limit(pid)
+  watchdog.end_limit(pid)
   return denial
 end
 

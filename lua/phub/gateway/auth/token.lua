@@ -48,14 +48,15 @@ end
 ---@param text string
 ---@param verifier phub.gateway.verifier
 ---@param now number
+---@param max_wait? number
 ---@return phub.gateway.user?, string? problem, boolean? is_temporary
-local function claims_of(text, verifier, now)
+local function claims_of(text, verifier, now, max_wait)
   local parts = jwt.split(text)
   if not parts then return nil, "the token is invalid" end
   local header = parts.header == HEADER and HEADER_FIELDS or jwt.decode(parts.header)
   if header.crit ~= nil then return nil, "the token's header has critical extensions" end
   local is_providers = header.alg ~= "HS256" and oidc.is_trusted() and not verifier.excludes_providers
-  if is_providers then return oidc.verify(parts, header, now, verifier.required_audience) end
+  if is_providers then return oidc.verify(parts, header, now, verifier.required_audience, max_wait) end
   if header.alg ~= "HS256" or not is_signed(parts, verifier.secrets or {}) then
     return nil, "the token is not signed with HS256 and the secret"
   end
@@ -74,11 +75,12 @@ end
 ---@param text string
 ---@param verifier phub.gateway.verifier
 ---@param now number  seconds since 1970
+---@param max_wait? number  ms
 ---@return phub.gateway.user?
 ---@return string? problem  never quotes the token
 ---@return boolean? is_temporary  the token cannot be checked at the moment
-function token.verify(text, verifier, now)
-  local claims, problem, is_temporary = claims_of(text, verifier, now)
+function token.verify(text, verifier, now, max_wait)
+  local claims, problem, is_temporary = claims_of(text, verifier, now, max_wait)
   if claims then query.mark_claims(claims) end
   return claims, problem, is_temporary
 end

@@ -19,10 +19,13 @@ function failure.new(status, code, message, cause)
   return { status = status, error = { code = code, message = message }, cause = cause }
 end
 
---- The same failure with the text of its cause as the message.
+--- The same failure with the text of its cause as the message. A 503 keeps its own message as the end, for the client.
 ---@param failed phub.gateway.failure
 ---@return phub.gateway.failure
-function failure.reveal(failed) return failure.new(failed.status, failed.error.code, core.text(failed.cause)) end
+function failure.reveal(failed)
+  local ending = failed.status == 503 and "; " .. failed.error.message or ""
+  return failure.new(failed.status, failed.error.code, core.text(failed.cause) .. ending)
+end
 
 ---@param message string
 ---@return phub.gateway.failure

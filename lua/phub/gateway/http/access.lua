@@ -7,6 +7,8 @@ local token = require "phub.gateway.auth.token"
 
 local access = { is_loopback = is_loopback }
 
+local MIN_TIME_SHARE = 0.1 -- of the timeout, which the wait for a provider's keys leaves to the request
+local MIN_WAIT_MS = 10 -- a shorter one is not deducted
 local SINGLE_HEADERS = { "authorization", "phub-user", "idempotency-key", "phub-key-lifetime", "host", "origin" }
 local NEEDS_SECRET = "without a secret the gateway is for development, and this request %s. To serve others, " ..
   "start the node with PHUB_GATEWAY_SECRET set to the output of `openssl rand -hex 32`"
@@ -71,7 +73,13 @@ function access.authenticate(request, config, url_token)
   local text, is_backend, problem, is_temporary = bearer or url_token, false, nil, nil
   if not text then return response.error(401, "unauthorized", "the header Authorization: Bearer TOKEN is required") end
   for i = 1, #config.secrets do is_backend = is_backend or core.equals_secret(bearer or "", config.secrets[i]) end
-  if not is_backend then request.user, problem, is_temporary = token.verify(text, config, core.wall() / 1000) end
+  if not is_backend then
+    local began = core.now()
+    local least = MIN_TIME_SHARE * config.timeout
+    request.user, problem, is_temporary = token.verify(text, config, core.wall() / 1000, config.timeout - least)
+    local spent = core.now() - began
+    if spent >= MIN_WAIT_MS then request.timeout = math.max(config.timeout - spent, least) end
+  end
   if problem then return is_temporary and response.busy(problem) or response.error(401, "unauthorized", problem) end
   if named then return response.bad_request "Phub-User works only without a secret; send the user's token" end
 end

@@ -32,8 +32,9 @@ end
 ---@param name string
 ---@return phub.gateway.response
 function endpoints.call(request, config, plan, name)
+  local timeout = request.timeout or config.timeout
   local wanted = {
-    plan = plan, name = name, timeout = config.timeout, ttl = call.TTL_SHARE * config.timeout,
+    plan = plan, name = name, timeout = timeout, ttl = call.TTL_SHARE * timeout,
     body = request.body, decode = input.object, key = request.headers["idempotency-key"] or nil,
   }
   local lifetime = request.headers["phub-key-lifetime"]
@@ -48,7 +49,7 @@ end
 ---@return phub.gateway.response
 function endpoints.read(request, config, plan, name)
   return respond(request, {
-    plan = plan, name = name, timeout = config.timeout, body = request.target,
+    plan = plan, name = name, timeout = request.timeout or config.timeout, body = request.target,
     decode = function(_, params) return input.query_arguments(params, request.query) end,
   })
 end
@@ -59,7 +60,7 @@ end
 ---@param name string
 ---@return phub.gateway.response
 function endpoints.view(request, config, def, name)
-  local text, failed = view.get(request, config.timeout, def, name)
+  local text, failed = view.get(request, request.timeout or config.timeout, def, name)
   if text then return response.json_text(text) end
   return response.failure(assert(failed))
 end

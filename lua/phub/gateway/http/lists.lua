@@ -1,6 +1,7 @@
 -- GET /_list/TYPE/LIST, and POST /_find/TYPE for backends.
 local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
+local failure = require "phub.gateway.base.failure"
 local find = require "phub.find"
 local input = require "phub.gateway.http.input"
 local json = require "phub.json"
@@ -10,9 +11,11 @@ local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
 local signature = require "phub.internal.signature"
 local task = require "phub.find.task"
+local watchdog = require "phub.gateway.limits.watchdog"
 
 local lists = {}
 
+local UNREADABLE = "the list cannot be read at the moment"
 local PAGING = "after: string?, limit: integer?"
 local LACKS_CLAIM = "the list filters by the claim %s, which the token lacks. If such users may see all rows, " ..
   "its query has to say so, as in `org = user.org or {}`"
@@ -65,22 +68,22 @@ end
 
 --- phub's own messages may name nodes or the database, so they are not passed on.
 ---@param lease phub.gateway.lease
----@param config phub.gateway.config
+---@param request_deadline number
 ---@param def phub.actor.definition
 ---@param wanted table  a query, and `count`
 ---@return phub.gateway.response
-local function respond(lease, config, def, wanted)
+local function respond(lease, request_deadline, def, wanted)
   local plan, invalid = plan_of(def.name, wanted)
   if not plan then return response.bad_request(assert(invalid).message) end
   return admission.run_find(lease, function()
-    local deadline, count = core.now() + math.min(wanted.timeout or math.huge, config.timeout), nil
+    local deadline, count = math.min(core.now() + (wanted.timeout or math.huge), request_deadline), nil
     local page, err = find.read(wanted, plan, task.left(deadline))
     if page and wanted.count then
       count = #page
       if plan.after or page.next then count, err = find.total(plan, task.left(deadline)) end
     end
     if err and err.code == "too_large" then return response.error(500, err.code, err.message) end
-    if err or not page then return response.error(503, assert(err).code, "the list cannot be read at the moment") end
+    if err or not page then return response.error(503, assert(err).code, UNREADABLE) end
     local rows = {}
     for i, row in ipairs(page) do rows[i] = json_row(row) end
     return response.json { rows = rows, next = page.next or json.null, count = count }
@@ -114,6 +117,13 @@ local function query_of(list, user, args)
   return wanted
 end
 
+---@param def phub.actor.definition
+---@return phub.gateway.failure
+local function overdue(def)
+  core.log("warn", ("gateway: a list's query of %s has not returned within its request's timeout"):format(def.name))
+  return failure.new(503, "timeout", UNREADABLE)
+end
+
 ---@param request phub.gateway.request
 ---@param config phub.gateway.config
 ---@param type_name string
@@ -128,7 +138,11 @@ function lists.get(request, config, type_name, list_name)
   if not args then return response.bad_request(assert(problem)) end
   local after, limit = args.after, args.limit
   args.after, args.limit = nil, nil
+  local timeout = request.timeout or config.timeout
+  local deadline = core.now() + timeout
+  local pid = watchdog.begin_limit(request, timeout, overdue, def)
   local ok, wanted, claim = xpcall(query_of, debug.traceback, list, request.user, args)
+  watchdog.end_limit(pid)
   if not ok then
     core.log("error", ("gateway: the list %s of %s has failed: %s"):format(list_name, def.name, core.text(wanted)))
     return response.error(500, "list_failed", "the list has failed; the server's log has the reason", wanted)
@@ -136,7 +150,7 @@ function lists.get(request, config, type_name, list_name)
   if claim then return response.forbidden(LACKS_CLAIM:format(claim)) end
   if not wanted then return response.forbidden() end
   wanted.after, wanted.limit = after, math.min(limit or math.huge, wanted.limit)
-  return respond(request.lease, config, def, wanted)
+  return respond(request.lease, deadline, def, wanted)
 end
 
 ---@param request phub.gateway.request
@@ -150,7 +164,7 @@ function lists.find(request, config, type_name)
   request.type_label = def.name
   local wanted, problem = input.object(request.body)
   if not wanted then return response.bad_request(assert(problem)) end
-  return respond(request.lease, config, def, wanted)
+  return respond(request.lease, core.now() + config.timeout, def, wanted)
 end
 
 return lists

@@ -187,7 +187,8 @@ return function(request, config)
   end
   local refusal = caller.lease.account:check("watches", 1) -- the checks count as watches
   if refusal then return response.failure(refusal) end
-  local plan, denial = plan_stream(caller, paths, config.timeout, parameter(request, "partial") == "1")
+  local timeout = request.timeout or config.timeout
+  local plan, denial = plan_stream(caller, paths, timeout, parameter(request, "partial") == "1")
   if not plan then return response.failure(assert(denial)) end
   refusal = Watcher.admit(caller.lease, #plan.targets + #plan.slow_paths)
   if refusal then return response.failure(refusal) end

@@ -8,6 +8,7 @@ local new_pool = require "phub.gateway.live.pool"
 local permission = require "phub.gateway.auth.permission"
 local snapshots = require "phub.gateway.live.snapshots"
 local undecided = require "phub.gateway.auth.undecided"
+local watchdog = require "phub.gateway.limits.watchdog"
 
 local grants = {}
 
@@ -72,9 +73,9 @@ function Grant:retry() self:repeat_within(RETRY + self.number % RETRY) end
 ---@param state? table|false
 ---@return phub.gateway.verdict
 function Grant:check(state)
-  local pid = undecided.begin_limit({}, TIMEOUT_MS, self.def)
+  local pid = watchdog.begin_limit({}, TIMEOUT_MS, undecided.overdue, self.def)
   local denial = permission.check(permission.copy_of(self.user), self.def, self.name, self.action, state)
-  undecided.end_limit(pid)
+  watchdog.end_limit(pid)
   if not denial then return "allowed" end
   return denial.status == 503 and "undecided" or "denied"
 end

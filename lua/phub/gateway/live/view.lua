@@ -11,6 +11,7 @@ local permission = require "phub.gateway.auth.permission"
 local program = require "phub.internal.program"
 local states = require "phub.actor.state.states"
 local turns = require "phub.gateway.limits.turns"
+local watchdog = require "phub.gateway.limits.watchdog"
 
 local view = { NO_VIEW = failure.not_found "there is no such actor type with a view" }
 
@@ -83,10 +84,17 @@ end
 ---@return phub.gateway.failure
 local function unreadable(err) return failure.new(503, err.code, "the actor's state cannot be read at the moment") end
 
+---@param def phub.actor.definition
+---@return phub.gateway.failure
+local function overdue(def)
+  core.log("warn", ("gateway: the view of %s has not returned within its request's timeout"):format(def.name))
+  return failure.new(503, "timeout", "the view cannot be read at the moment")
+end
+
 ---@param caller phub.gateway.caller
 ---@param def phub.actor.definition
 ---@param packed string|false
----@param deadline number  only for an `allow` that takes the state
+---@param deadline number
 ---@return string?, phub.gateway.failure?
 local function render(caller, def, name, packed, deadline)
   local denial = caller.lease.account:check("unsent_bytes", 0)
@@ -100,7 +108,10 @@ local function render(caller, def, name, packed, deadline)
   if denial then return nil, denial end
   if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
   local _ <close> = warns_of_calls and watch_for_calls(def, name) or nil
-  local text, cause = encode(def, once.call_view(def.view, debug.traceback, state, caller.user))
+  local pid = watchdog.begin_limit(caller, deadline - core.now(), overdue, def)
+  local ok, value = once.call_view(def.view, debug.traceback, state, caller.user)
+  watchdog.end_limit(pid)
+  local text, cause = encode(def, ok, value)
   return text, not text and failure.new(FAILED.status, FAILED.error.code, FAILED.error.message, cause) or nil
 end
 
@@ -112,7 +123,7 @@ entry_points[render] = function(_, def) return "view " .. def.name end
 ---@param name string
 ---@return string?, phub.gateway.failure?
 local function read(timeout, caller, def, name)
-  local deadline = def.allow_takes_state and core.now() + timeout or 0
+  local deadline = core.now() + timeout
   local packed, err = states.fetch(def, name, timeout)
   if err then return nil, unreadable(err) end
   local text, failed = turns.run(caller.lease.account, render, caller, def, name, packed, deadline)

@@ -9,7 +9,7 @@ local one_way = require "phub.gateway.limits.one_way"
 ---@field lease phub.gateway.lease  of the request
 ---@field pid phub.pid  of the request
 ---@field writes integer  its calls that may have changed an actor
----@field private sender phub.gateway.sender
+---@field sender phub.gateway.sender
 ---@field private config phub.gateway.config
 ---@field private deadline number
 ---@field private jobs? table<phub.async.job, true>  that run
@@ -21,11 +21,12 @@ Attempt.__index = Attempt
 ---@param lease phub.gateway.lease
 ---@param sender phub.gateway.sender
 ---@param config phub.gateway.config
+---@param timeout number
 ---@return phub.gateway.attempt
-function Attempt.new(lease, sender, config)
+function Attempt.new(lease, sender, config, timeout)
   return setmetatable({
     lease = lease, pid = core.self(), writes = 0, sender = sender, config = config,
-    deadline = core.now() + config.timeout,
+    deadline = core.now() + timeout,
   }, Attempt)
 end
 

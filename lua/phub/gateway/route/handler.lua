@@ -87,19 +87,6 @@ local function failure_of_call(err, attempt)
   return failure.new(504, err.code, "the route has stopped halfway, and its earlier calls may have taken effect")
 end
 
---- The error of a future or of an offloaded function counts as if the handler had raised what it carries.
----@param raised any
----@param traceback string
----@return any
----@return string
-local function unwrap(raised, traceback)
-  if not errors.is(raised) or raised.forwarded then return raised, traceback end
-  local reason = raised.reason
-  if raised.code == "rejected" then return reason, traceback end
-  if raised.code ~= "raised" or type(reason) ~= "table" then return raised, traceback end
-  return unwrap(reason[2], type(reason[3]) == "string" and "\n" .. reason[3] or traceback)
-end
-
 ---@param route phub.gateway.route
 ---@param attempt phub.gateway.attempt
 ---@param raised any
@@ -124,9 +111,9 @@ local function respond(route, request, attempt)
   local ok, returned = xpcall(route.handler, with_traceback, request)
   if not ok then
     local caught = returned --[[@as table]]
-    return refuse(failure_of(route, attempt, unwrap(caught.raised, caught.traceback)))
+    return refuse(failure_of(route, attempt, async.unwrap(caught.raised, caught.traceback)))
   end
-  local is_valid, reply = turns.run(account, pcall, result.response, returned)
+  local is_valid, reply = turns.run(account, pcall, result.response, returned, attempt.sender.cookies)
   if is_valid then return reply end
   log(route, "has returned no valid response: " .. core.text(reply))
   return refuse(route_failed(reply))
@@ -168,11 +155,11 @@ end
 ---@param config phub.gateway.config
 ---@return phub.gateway.response
 local function run(route, request, path, config)
-  local timeout = config.timeout
+  local timeout = request.timeout or config.timeout
   local lease, given, reply = request.lease, request_for(route, request, path), nil
   local origin = once.entered_origin()
   local sender <close> = Sender.new(request)
-  local attempt = Attempt.new(lease, sender, config)
+  local attempt = Attempt.new(lease, sender, config, timeout)
   local pid, ref = assert(core.spawn_monitor(function()
     local _ <close> = once.enter_origin("route", route.pattern, origin and origin.trace, new_guard(attempt))
     senders.assign(core.self(), sender)
@@ -184,7 +171,7 @@ local function run(route, request, path, config)
   async.scopes[pid] = attempt
   local ended = core.receive(function(message) return type(message) == "table" and message[2] == ref end, timeout)
   if reply then return reply end
-  log(route, ended and "has exited: " .. core.text(ended[4]) or ("has not answered within %d ms"):format(timeout))
+  log(route, ended and "has exited: " .. core.text(ended[4]) or ("has not answered within %.0f ms"):format(timeout))
   return refuse(ended and route_failed(ended[4]) or LATE)
 end
 

@@ -1,5 +1,4 @@
 -- Turns the result of a route's handler into a response. Any part of that result may hold text from the request.
-local cookies = require "phub.http.cookies"
 local core = require "phub.core"
 local json = require "phub.json"
 local schema = require "phub.internal.schema"
@@ -55,13 +54,23 @@ local function values_of(name, value)
   return texts
 end
 
+---@param text string
+---@return string[]
+local function lines_of(text)
+  local lines = {}
+  for line in text:gmatch "[^\n]+" do table.insert(lines, line) end
+  return lines
+end
+
+--- Only the cookies that phub.http has joined are split. With just any text, a client could add cookies.
 ---@param given table
 ---@param defaults table<string, string>
+---@param cookies? table<string, true>
 ---@return table<string, string|string[]>
-local function headers_of(given, defaults)
+local function headers_of(given, defaults, cookies)
   local headers, is_set, count, bytes = {}, {}, 0, 0
   for name, value in next, given do
-    local texts = values_of(name, cookies.list_of(given, value) or value)
+    local texts = values_of(name, cookies and cookies[value] and lines_of(value) or value)
     if not FRAMING[name:lower()] then
       headers[name], is_set[name:lower()], count = texts, true, count + #texts
       for _, text in ipairs(texts) do bytes = bytes + #name + #text + #": \r\n" end
@@ -78,8 +87,9 @@ end
 
 --- Raises a message for the log if the result is no valid response.
 ---@param given phub.gateway.route_result
+---@param cookies? table<string, true>  see phub.gateway.sender
 ---@return phub.gateway.response
-function result.response(given)
+function result.response(given, cookies)
   if type(given) ~= "table" then error("a table such as { status = 200 } expected, got " .. type(given), 0) end
   local field, problem = schema.check(given, RULES, schema.describe)
   if field ~= nil then error(("the field %s: %s"):format(core.describe_key(field), problem), 0) end
@@ -94,7 +104,8 @@ function result.response(given)
   end
   local content_type = value ~= nil and "application/json" or "text/plain; charset=utf-8"
   return {
-    status = status, headers = headers_of(rawget(given, "headers") or {}, default_headers(status, content_type)),
+    status = status,
+    headers = headers_of(rawget(given, "headers") or {}, default_headers(status, content_type), cookies),
     body = not HAS_NO_BODY[status] and body or "", value_with_causes = value_with_causes,
   }
 end

@@ -183,7 +183,7 @@ function Calls:start_lane(lane)
   if not core.spawn(function() self:work_off(lane) end) then self:end_lane(lane.path, lane.job) end
 end
 
---- The lane's process was killed in the `allow` of the first call, which therefore has not run.
+--- The lane's process was killed by the watchdog, so its first call has not run.
 ---@package
 ---@param lane phub.gateway.lane
 function Calls:skip_overdue(lane)

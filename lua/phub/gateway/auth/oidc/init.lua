@@ -113,10 +113,11 @@ end
 ---@param header table
 ---@param now number  seconds since 1970
 ---@param audience? string  which the token must name, besides a trusted one
+---@param max_wait? number  ms, for the keys
 ---@return phub.gateway.user?
 ---@return string? problem
 ---@return boolean? is_temporary
-function oidc.verify(parts, header, now, audience)
+function oidc.verify(parts, header, now, audience, max_wait)
   local claims, problem = jwt.decode(parts.payload)
   local trusted = providers[claims.iss]
   problem = problem or check(header, claims, trusted and trusted.options, now)
@@ -127,7 +128,7 @@ function oidc.verify(parts, header, now, audience)
   end
   local verdict = trusted.keys and trusted.keys:verify(parts, header) or "unknown_key"
   if verdict == "unknown_key" then
-    if not trusted:refresh() then return nil, "the keys of the token's issuer are not available", true end
+    if not trusted:refresh(max_wait) then return nil, "the keys of the token's issuer are not available", true end
     verdict = trusted.keys:verify(parts, header)
   end
   if verdict == "unknown_key" then return nil, "the token's key is not among the usable keys of its issuer" end

@@ -80,8 +80,9 @@ end
 local Waiter = { __close = function(waiter) waiter.provider.waiters = waiter.provider.waiters - 1 end }
 
 --- Fetches the keys unless tokens have caused that recently, and waits for a fetch in progress.
+---@param max_wait? number  ms
 ---@return boolean  false if the last fetch has failed, or the node could not wait for it
-function Provider:refresh()
+function Provider:refresh(max_wait)
   self:start()
   if self.state == "idle" and core.now() >= self.demanded_at + DEMAND_MS then
     self.demanded_at = core.now()
@@ -91,7 +92,7 @@ function Provider:refresh()
     if self.waiters >= MAX_WAITERS then return false end
     self.waiters = self.waiters + 1
     local _ <close> = setmetatable({ provider = self }, Waiter)
-    if not self.state_end:await(WAIT_MS) then return false end
+    if not self.state_end:await(math.min(max_wait or WAIT_MS, WAIT_MS)) then return false end
   end
   return self.problem == nil
 end
