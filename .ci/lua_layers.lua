@@ -7,7 +7,11 @@
 -- module `phub`, such as `phub.gateway`. Variables are not followed, so call that module's variable `phub`.
 --
 -- The parts of a unit in PARTS are ordered in the same way. Its other files lie on top, and may use each other.
+--
+-- Each file also lies on one side of the border between hubs and the application layer, which border.lua describes.
 local lexer = require "pl.lexer"
+
+local border = dofile(arg[0]:match "^(.-)[^/]*$" .. "border.lua")
 
 local LAYERS = {
   { "core", "internal" },
@@ -44,6 +48,16 @@ local HAS_TOP_FOLDERS = { command = true }
 -- Other units may use only the init.lua of these.
 local HAS_ENTRY = { once = true }
 
+-- As border.CROSSINGS, for the libraries that both sides need.
+local LIBRARY_CROSSINGS = {
+  ["backup/archive/times"] = "cron.zones http.dates",
+  ["backup/node/postgres"] = "find.connection",
+  ["backup/node/stamps"] = "find.connection",
+  ["command/console/server"] = "crypto gateway.server",
+  ["inspect/database_sizes"] = "find.connection",
+  ["inspect/stored"] = "find.connection",
+}
+
 local rank, count = {}, 0
 for _, layer in ipairs(LAYERS) do
   for _, unit in ipairs(layer) do
@@ -79,6 +93,38 @@ local function check_use(place, unit, part, module)
     problem("%s: %s uses %s instead of the entry module phub.%s", place, unit, module, used)
   elseif used == unit and PARTS[unit] and rank_in(unit, used_part) > rank_in(unit, part) then
     problem("%s: %s/%s uses %s, which lies above it", place, unit, part, module)
+  end
+end
+
+-- `name` is a file's path below lua/phub without ".lua", or a module's name in that form.
+local function is_application(name)
+  for _, prefix in ipairs(border.APPLICATION) do
+    if name == prefix or name:sub(1, #prefix + 1) == prefix .. "/" then return true end
+  end
+  return false
+end
+
+local is_crossed = {} -- by "FILE MODULE", for each known crossing
+for _, crossings in ipairs { border.CROSSINGS, LIBRARY_CROSSINGS } do
+  for file, modules in pairs(crossings) do
+    for module in modules:gmatch "%S+" do is_crossed[file .. " " .. module] = false end
+  end
+end
+
+local function check_border(place, file, module)
+  local used = module:match "^phub%.(.*)"
+  if not used or not is_application((used:gsub("%.", "/"))) then return end
+  if is_application(file) or border.ENTRY_POINTS[file] then return end
+  local crossing = file .. " " .. used
+  if is_crossed[crossing] == nil then
+    return problem("%s: %s uses %s, which belongs to the application layer", place, file, module)
+  end
+  is_crossed[crossing] = true
+end
+
+local function check_crossings_remain()
+  for crossing, is_found in pairs(is_crossed) do
+    if not is_found then problem("%s: this crossing is gone, so delete it from the list", crossing) end
   end
 end
 
@@ -121,8 +167,12 @@ local function check_file(path, name)
     local module, at = module_at(tokens, i)
     local is_variable = token.kind == "iden" and token.text == "phub" and tokens[i - 1].kind ~= "."
     local field = is_variable and field_after(tokens, i) or module == "phub" and field_after(tokens, at)
-    if module then check_use(path .. ":" .. token.line, unit, part, module) end
-    if field then check_use(path .. ":" .. token.line, unit, part, field) end
+    for _, used in ipairs { module or field, module and field } do
+      if not used then break end
+      local place = path .. ":" .. token.line
+      check_use(place, unit, part, used)
+      check_border(place, name:gsub("%.lua$", ""), used)
+    end
   end
 end
 
@@ -132,5 +182,6 @@ for path in listing:lines() do
   files = files + 1
   check_file(path, path:sub(#root + 2))
 end
+if not arg[1] then check_crossings_remain() end
 print(("Lua layers: %d files, %d problems"):format(files, problems))
 os.exit(problems == 0 and files > 0)

@@ -69,6 +69,15 @@ describe("the check of the Lua layers", function()
     assert.equal(0, (check("command/each/a.lua", 'require "phub.command.base.print"')))
   end)
 
+  it("refuses a new use of the application layer by hubs, except at an entry point", function()
+    local message = "which belongs to the application layer"
+    assert_refused(message, "backup/node/a.lua", 'require "phub.once"')
+    assert_refused(message, "command/a.lua", 'require "phub.command.serve"')
+    assert_refused(message, "testing/a.lua", 'return require "phub".actor')
+    assert.equal(0, (check("command/serve/a.lua", 'require "phub.actor"')))
+    assert.equal(0, (check("command/init.lua", 'require "phub.command.serve"')))
+  end)
+
   it("refuses what it cannot place", function()
     assert_refused("new is not in LAYERS", "new.lua", "")
     assert_refused("phub.new, which is not in LAYERS", "actor.lua", 'require "phub.new"')

@@ -1,0 +1,57 @@
+-- The border between hubs and the application layer, which lua_layers.lua checks. A name is a path below lua/phub
+-- without ".lua", and stands for a file, a folder, or both.
+local border = {}
+
+-- The application layer. All other files belong to hubs, and may not use these.
+border.APPLICATION = {
+  "limits", "once", "http", "find", "crypto", "rows", "cron", "trace", "sql", "actor", "gateway",
+
+  "inspect/application", "inspect/backlogs", "inspect/erased", "inspect/key_holders", "inspect/recent_errors",
+  "inspect/stuck", "inspect/suspended", "inspect/tasks", "inspect/undeclared_types",
+
+  "testing/actors", "testing/declarations", "testing/deploy", "testing/gateway", "testing/history", "testing/http",
+  "testing/simulation", "testing/sql", "testing/watch",
+
+  "command/abandon", "command/check", "command/each", "command/find", "command/history", "command/index", "command/new",
+  "command/serve", "command/simulate", "command/suspended", "command/types",
+  "command/archive/changes", "command/console/dev", "command/console/writes", "command/restore/actors",
+  "command/restore/pending", "command/restore/wanted", "command/state/migrate", "command/state/rows",
+  "command/base/actor_ids", "command/base/conditions", "command/base/misses", "command/base/pages",
+  "command/base/stored_actors",
+}
+
+-- The files of hubs that may load the application layer.
+border.ENTRY_POINTS = { ["inspect/extension"] = true, ["command/init"] = true, ["testing/init"] = true }
+
+-- The modules of the application layer that other files of hubs still use. This list may only shrink.
+border.CROSSINGS = {
+  ["command/archive/init"] = "command.archive.changes command.base.actor_ids",
+  ["command/console/reads"] = "command.base.conditions find.catalog find.pages find.query rows.format",
+  ["command/console/server"] = "command.console.writes",
+  ["command/ps"] = "command.suspended find.catalog",
+  ["command/restore/init"] = "command.restore.actors command.restore.pending",
+  ["command/state/init"] = "command.state.migrate command.state.rows find.catalog",
+  ["command/state/json"] = "command.state.rows",
+  ["command/why"] = "find.catalog inspect.stuck",
+  ["inspect/answers"] = "find find.indexes find.scan inspect.erased inspect.suspended inspect.tasks once",
+  ["inspect/control"] = "inspect.stuck",
+  ["inspect/identity"] = "find.catalog",
+  ["inspect/measure"] = "find.catalog",
+  ["inspect/memory"] = "find.catalog inspect.application",
+  ["inspect/metrics"] = "inspect.stuck inspect.tasks",
+  ["inspect/overview"] = "inspect.application",
+  ["inspect/problem_kinds"] = "find.catalog inspect.application inspect.backlogs inspect.key_holders",
+  ["inspect/problems"] = "inspect.recent_errors inspect.stuck inspect.tasks inspect.undeclared_types",
+  ["inspect/processes/activity"] = "once",
+  ["inspect/processes/report"] = "once",
+  ["inspect/prometheus"] = "inspect.application",
+  ["inspect/verification"] = "once",
+  ["inspect/why"] = "inspect.stuck inspect.tasks",
+  ["testing/agent"] = "once testing.http testing.sql",
+  ["testing/cluster"] = [[
+    testing.actors testing.deploy testing.gateway testing.history testing.http testing.sql testing.watch]],
+  ["testing/inside"] = "testing.sql trace.settings",
+  ["testing/values"] = "actor",
+}
+
+return border
