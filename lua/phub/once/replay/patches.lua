@@ -163,6 +163,7 @@ end
 function patches.record(self, snapshot, outcome, most_bytes)
   local changes = snapshots.changes(snapshot)
   if not changes[1] then return nil end
+  ---@return any  an error
   local function try(own, found)
     local ok, patch = pcall(write, own, found)
     outcome.patch = ok and patch or nil

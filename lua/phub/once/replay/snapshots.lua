@@ -16,7 +16,7 @@ local IS_CONTAINER = module_values.IS_CONTAINER
 ---@field copies table<table|function, table>  a table's entries, or a closure's variables by index, each in a list
 
 ---@class phub.once.change
----@field container table|function
+---@field container any  a table or a closure
 ---@field key any  of a closure: the index of the variable
 ---@field value any
 
@@ -56,7 +56,8 @@ end
 ---@return phub.once.snapshot
 function snapshots.take(self, fn)
   local state = self.host.fields_of(self.state, self.module) or nil
-  local copies, queue, of_modules = {}, { fn }, module_values.current(self)
+  local copies, of_modules = {}, module_values.current(self)
+  local queue = { fn } ---@type any[]
   if state then copy_state(state, copies) end
   for _, container in ipairs(queue) do
     -- A server with prepare_handover_state may have secrets in the part of its state that it does not save.

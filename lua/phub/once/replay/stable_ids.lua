@@ -97,8 +97,9 @@ function stable_ids.name_step(self, run, entry)
   local cause = stable_ids.cause_of(self, run)
   if not cause then return end
   local request = entry.request
-  local is_by_content = request and not request.name
-  entry.id = derive(self, run, cause, is_by_content and "r" .. request.url .. request.body or "s" .. entry.name)
+  local subject = "s" .. entry.name
+  if request and not request.name then subject = "r" .. request.url .. request.body end
+  entry.id = derive(self, run, cause, subject)
 end
 
 --- Appends the cause of the target's run to the id of a new call or cast. The id stays unique, as receipts need it, and
