@@ -45,7 +45,7 @@ local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/once.h"] = t
   ["hub/database.h"] = true, ["hub/memdb.h"] = true, ["hub/fields.h"] = true, ["hub/find.h"] = true,
   ["hub/backup.h"] = true, ["hub/verify.h"] = true, ["hub/uptime.h"] = true, ["hub/memory.h"] = true,
   ["hub/copies.h"] = true, ["hub/inspect.h"] = true, ["hub/rejections.h"] = true,
-  ["hub/segment.h"] = true, ["hub/blockage.h"] = true }
+  ["hub/segment.h"] = true, ["hub/blockage.h"] = true, ["hub/trial.h"] = true }
 
 local function ranks(names)
   local rank = {}

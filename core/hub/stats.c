@@ -44,6 +44,14 @@ bool ph_hub_is_isolated(const ph_hub *h) {
   return h->cfg.store && !has_met_member && !ph__all_joined(h);
 }
 
+void ph_hub_each_absent(ph_hub *h, void (*each)(void *ctx, ph_key name), void *ctx) {
+  PH_EACH(const ph_absentee, a, &h->members.absent, list) each(ctx, (ph_key){a->name, a->len});
+  PH_EACH(const ph_peer, p, ph__durable_peers(&h->durable), all) {
+    bool is_absent = !p->member && p != ph__durable_self(&h->durable) && !ph__is_dead(p);
+    if (p->voter && is_absent && p->name) each(ctx, (ph_key){p->name, strlen(p->name)});
+  }
+}
+
 size_t ph_hub_single_copies(ph_hub *h) {
   return ph__single_copies(h);
 }

@@ -52,6 +52,9 @@ ph_readiness ph_hub_readiness(const ph_hub *h);
 /* True if a hub with a storage has never met another member, although `join` names nodes that have
  * not answered. This node may be a replacement that has none of its cluster's data. */
 bool ph_hub_is_isolated(const ph_hub *h);
+/* Calls `each` with the name of each member that is gone: one that was lost, or that the roster
+ * still counts. A name may come twice. `each` must not change the hub. */
+void ph_hub_each_absent(ph_hub *h, void (*each)(void *ctx, ph_key name), void *ctx);
 /* How many saved states have fewer than two copies on members in view with a working disk, although
  * the hub has other members. Observers do not know. With many children, it may be seconds old. */
 size_t ph_hub_single_copies(ph_hub *h);

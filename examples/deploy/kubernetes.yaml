@@ -96,7 +96,8 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [sleep, "5"] }
-          # The probes need no token. A rolling update waits until each restarted node is ready.
+          # The probes need no token. A rolling update waits until each restarted node is ready, which includes that
+          # its actors run. So the update stops at the first pod of a bad release.
           livenessProbe:
             httpGet: { path: /health, port: status }
           readinessProbe:

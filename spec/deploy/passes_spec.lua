@@ -30,10 +30,20 @@ for _, kind in ipairs(KINDS) do
       assert.same(site.counts, site:read())
     end)
 
-    for _, bug in ipairs(kind.actors and {} or { "no_module", "first_start" }) do
-      it("passes with " .. bug, function()
+    if not kind.actors then
+      it("passes if only the first start of each child fails", function()
         local site <close> = open(kind)
-        site:deploy({ bug = bug }, { 1 })
+        site:deploy({ bug = "first_start" }, { 1 })
+        assert.same(site.counts, site:read())
+      end)
+
+      it("passes without the children's module only if the operator says so", function()
+        local site <close> = open(kind)
+        site:restart(1, { bug = "no_module" })
+        local is_ready, text = site:is_ready(1)
+        assert.is_false(is_ready)
+        assert.matches("its code does not load: [^\n]*counter", text)
+        assert(site:is_ready(1, "--ignore", "rejected_children"))
         assert.same(site.counts, site:read())
       end)
     end

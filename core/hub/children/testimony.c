@@ -11,8 +11,9 @@ static uint64_t name_hash(const ph_member *m) {
   return ph_ring_hash(m->node->name, m->node->name_len);
 }
 
-static uint8_t find_name(const ph_rejections *all, const ph_member *m) { /* 0: it has no number */
-  uint64_t hash = name_hash(m);
+uint8_t ph__departed_number(const ph_hub *h, ph_key name) {
+  const ph_rejections *all = &h->children.rejections;
+  uint64_t hash = ph_ring_hash(name.p, name.n);
   for (uint8_t i = 0; i < all->departed_count; i++)
     if (all->departed[i] == hash) return (uint8_t)(i + 1);
   return 0;
@@ -26,7 +27,7 @@ static void forget_names(ph_hub *h) {
 
 static uint8_t number_name(ph_hub *h, const ph_member *m) {
   ph_rejections *all = &h->children.rejections;
-  uint8_t number = find_name(all, m);
+  uint8_t number = ph__departed_number(h, (ph_key){m->node->name, m->node->name_len});
   if (number) return number;
   if (all->departed_count == PH_DEPARTED_NAMES) forget_names(h);
   all->departed[all->departed_count] = name_hash(m);

@@ -1,4 +1,6 @@
 /* What members say of start functions. There are few of these, so each member has a plain list. */
+#include <string.h>
+
 #include "hub/internal.h"
 
 enum { LOOK_MS = 1000, LOOK_MAX_MS = 30000, SOON_MS = 20 };
@@ -19,6 +21,7 @@ static void drop(ph_hub *h, ph_able *a) {
   a->entry->lacking -= is_lack(a->err);
   ph_entry_unref(&h->specs, a->entry);
   ph_free(h->env, a->child);
+  ph_free(h->env, a->why);
   ph_free(h->env, a);
 }
 
@@ -50,6 +53,12 @@ static void set(ph_hub *h, ph_able *a, int err) {
 int ph__lacks(const ph_member *m, const ph_entry *e) {
   const ph_able *a = e->lacking ? find(m, e) : NULL;
   return a && is_lack(a->err) ? a->err : 0;
+}
+
+bool ph__others_may_have(const ph_hub *h, const ph_entry *e) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED && !ph__lacks(m, e)) return true;
+  return false;
 }
 
 /* ---- What is said */
@@ -153,6 +162,12 @@ void ph__able_look(ph_hub *h, const ph_entry *e) {
   if (a && is_lack(a->err) && ph_now(h->env) - a->looked_at >= PH_MS(SOON_MS)) look(h, a);
 }
 
+const ph_able *ph__able_here(ph_hub *h, ph_entry *e) {
+  ph_able *a = able_of(h, &h->self, e);
+  if (a && a->err == PH_EAGAIN) look_for(h, a, e->module, e->module_len);
+  return a;
+}
+
 bool ph__somebody_has(ph_hub *h, const ph_row *r, ph_entry *e) {
   ph_able *a = able_of(h, &h->self, e);
   if (!a) ph__oom(h);
@@ -174,11 +189,17 @@ static void log_lack(const ph_hub *h, const char *child, const char *why) {
           child, why);
 }
 
+static void keep_why(ph_hub *h, ph_able *a, const char *why) {
+  ph_free(h->env, a->why);
+  a->why = why ? ph_strndup(h->env, why, strlen(why)) : NULL;
+}
+
 int ph__lacks_here(ph_hub *h, const ph_row *r, ph_entry *e, int err, const char *why) {
   ph_able *a = able_of(h, &h->self, e);
   if (!a) return PH_ENOMEM;
   if (a->err == err) return 0;
   log_lack(h, r->id, why);
+  keep_why(h, a, why);
   set(h, a, err);
   tell(h, NULL, a);
   a->looks = 0;
@@ -191,6 +212,9 @@ void ph_hub_checked(ph_hub *h, uint64_t token, int err, const char *why) {
   PH_EACH(ph_able, a, &h->self.able, list) {
     if (a->token != token) continue;
     a->token = 0;
+    a->is_broken = err == PH_ESTARTFAILED;
+    if (a->is_broken) err = PH_ENOMODULE;
+    keep_why(h, a, err ? why : NULL);
     bool news = a->err != err;
     if (news && err) log_lack(h, a->child ? a->child : "?", why);
     set(h, a, err);

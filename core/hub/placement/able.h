@@ -19,6 +19,8 @@ typedef struct ph_able { /* what a member says of one start function */
   uint64_t looked_at;
   uint64_t token; /* of the look under way; 0: none */
   char *child;    /* for which a holder has asked, for the log; or NULL */
+  char *why;      /* of the lack; may be NULL */
+  bool is_broken; /* the module is there, and raises an error as it loads */
 } ph_able;
 
 /* 0, or why children with this start function cannot begin there: PH_ENOMODULE, PH_ENOFUNCTION */
@@ -28,6 +30,10 @@ int ph__lacks(const ph_member *m, const ph_entry *e);
 bool ph__has(ph_hub *h, ph_member *m, const ph_row *r);
 /* Has any node said that it has this start function? The others are asked, as above. */
 bool ph__somebody_has(ph_hub *h, const ph_row *r, ph_entry *e);
+/* True if another member has not said that it lacks this start function. */
+bool ph__others_may_have(const ph_hub *h, const ph_entry *e);
+/* What this node says. It looks for the start function if it has not done so. NULL: no memory. */
+const ph_able *ph__able_here(ph_hub *h, ph_entry *e);
 bool ph__able_asks(const ph_hub *h); /* Has a member yet to answer that? */
 /* A start has shown that this node lacks the child's start function. `why` is logged when that is
  * news. PH_ENOMEM: the others were not told. */

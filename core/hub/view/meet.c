@@ -78,6 +78,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   if (m->phase == PH_OBSERVES) h->members.observers--;
   if (was) ph__event_gone(h, m);
   if (was) ph__newcomers_parted(h, m);
+  if (was && !m->leaving) ph__absent_note_loss(h, m);
   if (was) h->quorum.left_at = m->leaving ? ph_now(h->env) : 0;
   m->phase = PH_UNKNOWN;
   m->standing = PH_AWAKE;

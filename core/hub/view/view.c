@@ -151,6 +151,7 @@ int ph__let_in(ph_hub *h, ph_member *m) {
   int err = ph__partition_node(h, m, true);
   if (err) return err;
   m->phase = PH_INCLUDED;
+  ph__absent_note_join(h, m);
   ph__dropouts_met(h, m);
   ph__newcomers_met(h, m);
   ph__children_retry_kept(h);

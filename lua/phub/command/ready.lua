@@ -5,12 +5,13 @@ local links = require "phub.command.base.link"
 local out = require "phub.command.base.print"
 
 local OTHERS_MS, POLL_MS = 3000, 250
-local TRIAL_MS = 12000 -- longer than a trial lasts (core/hub/trial.c)
+local TRIAL_MS = 30000 -- longer than the trial of a correct deploy with quick starts (core/hub/trial.h)
 
 ---@class phub.ready.verdict
 ---@field code integer
 ---@field obstacles string[]
 ---@field warnings? string[]  about children that fail on one node, and stop no deploy
+---@field untried? string[]  start functions of which the node has run no child
 ---@field on_trial? boolean  the node's first children are still arriving, so the obstacles may change
 
 -- After a repair, an absent node is no problem of `phub status`. But its cluster may have no second node to spare.
@@ -36,13 +37,15 @@ end
 ---@param asked_node string
 ---@return boolean
 local function deserves_warning(problem, asked_node)
-  return problem.kind == "rejected_children" or (problem.kind == "failing_moves" and problem.nodes[1] == asked_node)
+  local is_failure = problem.kind == "failing_moves" or problem.kind == "failing_children"
+  return problem.kind == "rejected_children" or (is_failure and problem.nodes[1] == asked_node)
 end
 
 ---@param status phub.inspect.status
+---@param trial phub.trial.answer
 ---@param ignored table<string, true>  kinds of problems
 ---@return phub.ready.verdict
-local function judge(status, ignored)
+local function judge(status, trial, ignored)
   local obstacles, warnings = {}, {}
   local awaits_trial = not ignored.rejected_children
   for _, problem in ipairs(status.problems) do
@@ -53,7 +56,7 @@ local function judge(status, ignored)
       table.insert(warnings, describe(problem))
     end
   end
-  local on_trial = false
+  local on_trial = trial.may_change
   for _, hub in ipairs(status.hubs) do
     if hub.on_trial then on_trial = true end
     if needs_all_present(hub) and not ignored.missing_voters then
@@ -62,8 +65,12 @@ local function judge(status, ignored)
         "or run `phub forget NODE` if it is gone for good."):format(hub.id, #hub.nodes, hub.voters))
     end
   end
+  if not obstacles[1] and not ignored.not_ready then obstacles[1] = trial.node_obstacle end
+  if not obstacles[1] and not ignored.rejected_children then obstacles[1] = trial.obstacle end
+  local untried = trial.untried and trial.untried[1] and not ignored.rejected_children
   return { code = obstacles[1] and command.NO or command.DONE, obstacles = obstacles,
-    warnings = warnings[1] and warnings, on_trial = on_trial and awaits_trial }
+    warnings = warnings[1] and warnings, untried = untried and trial.untried or nil,
+    on_trial = on_trial and awaits_trial }
 end
 
 ---@param at? string
@@ -72,8 +79,11 @@ end
 local function poll(at, ignored)
   local link, problem = links.open(at, { only_reads = true })
   if not link then return { code = command.UNREACHABLE, obstacles = { problem } } end
-  local status, err = links.read_status(link, OTHERS_MS)
-  if status then return judge(status, ignored) end
+  local trial, err = link:ask { "trial", ignored }
+  if err and err.code == "not_supported" then trial = {} end -- a node of 0.9.0 has only the problems and `on_trial`
+  local status
+  if trial then status, err = links.read_status(link, OTHERS_MS) end
+  if status then return judge(status, trial, ignored) end
   local is_refused = err and err.code == "old_members"
   return { code = is_refused and command.NO or command.UNREACHABLE, obstacles = { tostring(err) } }
 end
@@ -91,8 +101,11 @@ local function poll_until(at, ignored, deadline)
     local is_provisional = trial_deadline and core.now() < trial_deadline
     if not is_provisional and (verdict.code == command.DONE or core.now() >= deadline) then return verdict end
     local first = verdict.obstacles[1]
-    if first ~= last_shown and first and core.now() < deadline then out.complain("waiting: " .. first) end
-    last_shown = first
+    local is_news = first and first ~= last_shown and not verdict.on_trial
+    if is_news and core.now() < deadline then
+      out.complain("waiting: " .. first)
+      last_shown = first
+    end
     core.sleep(POLL_MS)
   end
 end
@@ -123,11 +136,13 @@ local function run(given)
   local verdict = { code = command.NO, obstacles = { "interrupted" } }
   require "phub".run(function() verdict = poll_until(given.at, ignored, core.now() + seconds * 1000.0) end)
   if given.json then
-    out.json { ready = verdict.code == command.DONE, obstacles = verdict.obstacles, warnings = verdict.warnings }
+    out.json { ready = verdict.code == command.DONE, obstacles = verdict.obstacles, warnings = verdict.warnings,
+      untried = verdict.untried }
   else
     out.line(verdict.code == command.DONE and "ready" or "not ready")
     for _, obstacle in ipairs(verdict.obstacles) do out.line("  " .. out.plain(obstacle)) end
     for _, warning in ipairs(verdict.warnings or {}) do out.line("  warning: " .. out.plain(warning)) end
+    for _, untried in ipairs(verdict.untried or {}) do out.line("  not tried: " .. out.plain(untried)) end
   end
   return verdict.code
 end
@@ -135,9 +150,9 @@ end
 return {
   summary = "succeeds when the next node may safely be stopped",
   notes = [[
-Ask the node that you have just started. The command waits a few seconds for that node's first children, and fails if
-the node rejects children that the others can run. Unlike phub status, it ignores other faults of the program, such as
-suspended actors, so that their fix can be deployed.]],
+Ask the node that you have just started. It is ready when one child of each start function that worked on it before
+has come up there, and has stayed up for 5 s. The command waits for that, and names what it could not try. Unlike phub
+status, it ignores other faults of the program, such as suspended actors, so that their fix can be deployed.]],
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },

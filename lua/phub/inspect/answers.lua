@@ -9,6 +9,7 @@ local problems = require "phub.inspect.problems"
 local rejections = require "phub.inspect.rejections"
 local states = require "phub.hub.states"
 local tasks = require "phub.inspect.tasks"
+local trial = require "phub.inspect.trial"
 local watch = require "phub.inspect.watch"
 local why = require "phub.inspect.why"
 
@@ -73,7 +74,7 @@ local function hub_status(hub)
     children = children, asleep = asleep, partitioned = core.is_partitioned(hub) or false,
     lost_database = select(2, core.hub_database(hub)) or nil, voters = voters ~= 0 and voters or nil,
     storage_error = core.storage_error(hub), drained = drained[1] and drained, missing = missing[1] and missing,
-    on_trial = core.hub_is_on_trial(hub) or nil,
+    on_trial = trial.is_pending(hub) or nil,
   }
 end
 
@@ -236,7 +237,9 @@ end
 local questions = {
   status = function(_, timeout) return inspect.status(timeout) end,
   identity = function(_, ...) return require "phub.inspect.identity".read(...) end,
-  problems_here = function() return problems.report() end,
+  problems_here = function(_, its_hubs) return problems.report_for(its_hubs) end,
+  trial = function(_, ignored) return trial.press(ignored or {}) end,
+  trial_hints = function(_, name) return require "phub.inspect.trial_hints".for_node(name) end,
   suspensions = function(_, node, list) return require "phub.once".receive_suspensions(node, list) end,
   suspended = function(say, filter) return require "phub.inspect.suspended".all(say, filter or {}) end,
   suspended_here = function(...) return require "phub.inspect.suspended".here(...) end,

@@ -15,6 +15,7 @@ local resources = require "phub.inspect.resources"
 local sorted_keys = require "phub.internal.sorted_keys"
 local timestamp = require "phub.internal.timestamp"
 local transfers = require "phub.inspect.transfers"
+local trial = require "phub.inspect.trial"
 local zone_problems = require "phub.inspect.zone_problems"
 
 ---@class phub.problem.facts : phub.hub_stats
@@ -328,7 +329,7 @@ return {
       if n > 0 then report { text = counted(n, "state has", "states have") .. " only one copy", count = n } end
     end,
   },
-  rejections.rejected_children,
+  trial.rejected_children,
   link_problems.unsteady,
   link_problems.broken_link,
   link_problems.relayed_link,
@@ -382,6 +383,17 @@ return {
     name = "no_majority_rule", severity = "warning", allows_stop = true,
     find = function(facts, report) report_blockage(report, "no_majority_rule", facts.switch_blockage) end,
   },
+  {
+    name = "absent_members", severity = "warning", allows_stop = true,
+    advice = "Start each node, or run `phub forget NODE` if it is gone for good.",
+    find = function(facts, report)
+      if facts.refused then return end
+      local absent = core.hub_absent_members(facts.hub)
+      for _, name in ipairs(facts.missing_voters) do absent[name] = nil end
+      report_nodes(report, "has lost %s", sorted_keys(absent))
+    end,
+  },
+  rejections.failing_children,
   rejections.failing_moves,
   {
     name = "kept_children", severity = "warning", allows_stop = true,

@@ -1,6 +1,7 @@
 -- The one list of problems, which feeds `phub status` and its exit code, the console, and the metric that the alert
 -- rules use. Each node finds its own problems (problem_kinds.lua), and the node that is asked merges those of all nodes.
 local ask = require "phub.peer.ask"
+local census = require "phub.inspect.census"
 local core = require "phub.core"
 local deadline = require "phub.backup.node.deadline"
 local groups = require "phub.inspect.groups"
@@ -10,6 +11,7 @@ local readiness = require "phub.hub.readiness"
 local recent_errors = require "phub.inspect.recent_errors"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
+local trial = require "phub.inspect.trial"
 local undeclared_types = require "phub.inspect.undeclared_types"
 local zone = require "phub.peer.zone"
 
@@ -99,6 +101,7 @@ function problems.here(waiting)
       end)
     end
   end
+  for _, problem in ipairs(trial.missing_hubs()) do table.insert(list, problem) end
   return list
 end
 
@@ -108,6 +111,18 @@ function problems.report(waiting)
   return { problems = problems.here(waiting or {}), has_hub = core.hubs()[1] ~= nil, obstacle = readiness.of_node(),
     errors = recent_errors.here(), refused_copy = readiness.refused_copy(), zone = zone.name,
     is_loading = readiness.is_loading() }
+end
+
+--- The report for another node, which finds the problems of whole hubs only for those that it runs.
+---@param its_hubs? table<string, true>  by id; nil: the node has not said
+---@return phub.problems.report
+function problems.report_for(its_hubs)
+  local others, waiting = {}, {}
+  for _, hub in ipairs(core.hubs()) do
+    if its_hubs and not its_hubs[hub.hub_id] then table.insert(others, hub) end
+  end
+  for hub, counts in pairs(census.recent_waiting(others)) do waiting[hub.hub_id] = counts end
+  return problems.report(waiting)
 end
 
 -- Equal problems of several nodes become one. Of a problem of the whole hub, the highest count stays.
@@ -211,13 +226,16 @@ end
 ---@return phub.inspect.recent_error[]
 ---@return table<string, string>? zones  by node, if any has one
 function problems.all(hubs, timeout)
-  local waiting = {}
-  for _, hub in ipairs(hubs) do waiting[hub.id] = hub.waiting end
+  local waiting, own_hubs = {}, {}
+  for _, hub in ipairs(hubs) do
+    waiting[hub.id] = hub.waiting
+    own_hubs[hub.id] = true
+  end
   local own = problems.report(waiting)
   for _, problem in ipairs(own.problems) do
     if kinds[RANKS[problem.kind]].only_asked_node then problem.allows_stop = nil end
   end
-  local reports, errors = ask.some(core.node_list(), { "problems_here" }, timeout)
+  local reports, errors = ask.some(core.node_list(), { "problems_here", own_hubs }, timeout)
   local outdated = outdated_nodes()
   for name in pairs(reports) do
     if outdated[name] then

@@ -1,72 +1,100 @@
--- Children that fail on one node although others can run them: the problems, and the words for `phub why`.
+-- Children that fail on this node: the problems, and the words for `phub why` and for the trial.
 -- core/hub/children/rejections.c decides which failures count.
+local activity = require "phub.inspect.processes.activity"
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local sorted_keys = require "phub.internal.sorted_keys"
+local stacks = require "phub.inspect.processes.stacks"
 
 local rejections = {}
 
 ---@class phub.rejection  the children with one fault on one node
----@field fault "install"|"migration"|"capture"|"start"|"crash"|"handover"
----@field stops_deploy boolean
+---@field fault "install"|"migration"|"newer"|"capture"|"start"|"crash"|"handover"
+---@field is_outage boolean  they run nowhere, or keep crashing
 ---@field count integer
 ---@field example string  the id of one of them
 ---@field reason any  of its last failure
 
+local SLOW_START_MS = 10000
+
 local FAULTS = {
   install = "cannot take over its state",
   migration = "cannot migrate its state",
+  newer = "has a state of a newer version",
   capture = "cannot hand over its state",
   start = "cannot start",
-  crash = "crashes right after each start",
+  crash = "crashes",
   handover = "does not complete the handover of its state",
 }
 
-local STOP = "Do not restart another node. "
-local OLD_CODE = STOP .. "Restart %s with the previous code, or with a fix."
-local ROLLBACK = STOP .. "States on %s may already have a new version, which the previous code cannot read. Deploy " ..
-  "a fix, or the previous code under a higher `state_version` (\"A deploy and its rollback\" in states.md)."
-local CAPTURE = STOP .. "A stop of %s loses the states that it cannot hand over. Save what you need, and then " ..
-  "deploy a fix."
+---@param reason any
+---@return string  empty, or begins with a colon
+function rejections.error_text(reason)
+  if reason == nil then return "" end
+  return ": " .. core.text(reason):gsub("%s*stack traceback:.*", ""):gsub("%s*\n%s*", " ")
+end
 
----@param rejection phub.rejection
+---@param rejection { fault: string, example: string, reason: any }
 ---@return string
-local function error_text(rejection)
-  if rejection.reason == nil then return "" end
-  return ": " .. core.text(rejection.reason):gsub("%s*stack traceback:.*", "")
+function rejections.describe(rejection)
+  return ("%s %s there%s"):format(rejection.example, FAULTS[rejection.fault], rejections.error_text(rejection.reason))
 end
 
----@param rejection phub.rejection
+local function is_program_frame(frame) return frame.is_program end
+
+--- Where the code of a child that starts or runs on this node is at the moment.
+---@param hub phub.hub
+---@param id string
+---@return string  empty, or " (at FILE:LINE)"
+function rejections.place(hub, id)
+  local names = stacks.names()
+  local at = core.undisturbed(function()
+    local pid, start = core.process_of_child(hub, id)
+    local view = pid and core.process_view(pid)
+    local task = view and view.task or start
+    return task and activity.of_task(task, (stacks.read(task, names, is_program_frame))).at
+  end)
+  return at and (" (at %s)"):format(at) or ""
+end
+
+---@param count integer
+---@param example string
 ---@param verb string  what the node does to the children
+---@param cause string  begins with the example
 ---@return phub.problem.finding
-local function to_finding(rejection, verb)
-  local children = rejection.count == 1 and "1 child" or rejection.count .. " children"
-  local text = ("%s %s %s: %s %s there%s"):format(core.node_self(), verb, children, rejection.example,
-    FAULTS[rejection.fault], error_text(rejection))
-  return { text = text, count = rejection.count, child = rejection.example }
+local function to_finding(count, example, verb, cause)
+  local children = count == 1 and "1 child" or count .. " children"
+  return { text = ("%s %s %s: %s"):format(core.node_self(), verb, children, cause), count = count, child = example }
 end
 
--- All hubs of a node get the same code back.
 ---@param rejection phub.rejection
----@return string  with a place for the node's name
-local function choose_way_back(rejection)
-  if rejection.fault == "capture" then return CAPTURE end
-  for _, hub in ipairs(core.hubs()) do
-    if core.hub_has_raised_versions(hub) then return ROLLBACK end
-  end
-  return OLD_CODE
+---@param verb string
+---@return phub.problem.finding
+function rejections.to_finding(rejection, verb)
+  return to_finding(rejection.count, rejection.example, verb, rejections.describe(rejection))
 end
 
 ---@type phub.problem.kind
-rejections.rejected_children = {
-  name = "rejected_children", severity = "critical", only_asked_node = true,
-  advice = OLD_CODE:format "this node",
+rejections.failing_children = {
+  name = "failing_children", severity = "critical", allows_stop = true,
+  advice = "Remove the cause, or deploy a fix. `phub why ID` explains a child, and `phub logs` has the tracebacks.",
   find = function(facts, report)
     for _, rejection in ipairs(core.hub_rejections(facts.hub)) do
-      if rejection.stops_deploy then
-        local finding = to_finding(rejection, "rejects")
-        finding.advice = choose_way_back(rejection):format(core.node_self())
-        report(finding)
-      end
+      if rejection.is_outage then report(rejections.to_finding(rejection, "cannot run")) end
+    end
+    local errors = core.hub_unloadable(facts.hub)
+    local ids = sorted_keys(errors)
+    if ids[1] then
+      report(to_finding(#ids, ids[1], "cannot run", ids[1] .. " has no code" .. rejections.error_text(errors[ids[1]])))
+    end
+    local slow = {}
+    for _, id in ipairs(sorted_keys(core.hub_slow_starts(facts.hub, SLOW_START_MS))) do
+      local _, _, _, waiting = core.child_lookup(facts.hub, id, { with_metadata = true })
+      if waiting then table.insert(slow, id) end
+    end
+    if slow[1] then
+      local cause = ("%s has been starting for over 10 s%s"):format(slow[1], rejections.place(facts.hub, slow[1]))
+      report(to_finding(#slow, slow[1], "cannot run", cause))
     end
   end,
 }
@@ -77,7 +105,8 @@ rejections.failing_moves = {
   advice = "Unless that is meant, remove the cause before you restart another node. `phub why ID` explains a child.",
   find = function(facts, report)
     for _, rejection in ipairs(core.hub_rejections(facts.hub)) do
-      if not rejection.stops_deploy then report(to_finding(rejection, "has failed with")) end
+      local has_own_problem = rejection.is_outage or rejection.fault == "capture"
+      if not has_own_problem then report(rejections.to_finding(rejection, "has failed with")) end
     end
   end,
 }
@@ -88,7 +117,8 @@ rejections.failing_moves = {
 ---@return string|false
 function rejections.here(hub_id, id)
   local rejection = core.child_rejection(hub_id, id)
-  return rejection and ("%s on %s%s"):format(FAULTS[rejection.fault], core.node_self(), error_text(rejection)) or false
+  if not rejection or rejection.is_outage then return false end -- `why` has the holder's own account
+  return ("%s on %s%s"):format(FAULTS[rejection.fault], core.node_self(), rejections.error_text(rejection.reason))
 end
 
 --- How the child fails on each node that rejects it, as what follows its id in a sentence.

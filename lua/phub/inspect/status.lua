@@ -1,7 +1,6 @@
 -- What a node answers over HTTP (the option `status` of phub.node.start): readiness and metrics.
 -- /health is answered in C, because it is the question whether Lua still runs.
 local core = require "phub.core"
-local readiness = require "phub.hub.readiness"
 
 local status = {}
 
@@ -12,7 +11,7 @@ local TEXT, PROMETHEUS = "text/plain; charset=utf-8", "text/plain; version=0.0.4
 -- Each answers a status, a type and a body.
 local PATHS = {
   ["/ready"] = function()
-    local why = readiness.obstacle()
+    local why = require "phub.inspect.trial".obstacle()
     return why and 503 or 200, TEXT, (why or "ok") .. "\n"
   end,
   ["/metrics"] = function() return 200, PROMETHEUS, prometheus.text() end,

@@ -28,7 +28,7 @@ end
 local function report_startup()
   local reported
   while not readiness.is_leaving() do
-    local obstacle = readiness.obstacle()
+    local obstacle = require "phub.inspect.trial".obstacle()
     if not obstacle then return send("READY=1\nSTATUS=ready\nX_PHUB_NODE=" .. core.node_self()) end
     if obstacle ~= reported and not send("STATUS=" .. core.log_text(obstacle)) then return end
     reported = obstacle

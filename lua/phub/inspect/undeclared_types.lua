@@ -49,10 +49,19 @@ local function skip_decided(part, is_decided)
   return part
 end
 
----@return table<string, string>?  nil: the cluster cannot tell now
-local function find_all()
-  local is_decided, examples = {}, {}
-  add_declared(is_decided, { core.node_self() })
+---@param nodes string[]
+---@return table<string, true>?  the names of their types; nil: a node has not answered
+function undeclared_types.declared_by(nodes)
+  local declared = {}
+  return add_declared(declared, nodes) and declared or nil
+end
+
+--- Finds the stored types that neither `is_decided` has, nor one of these nodes declares.
+---@param is_decided table<string, true>  is changed
+---@param nodes string[]
+---@return table<string, string>?  the id of one actor, by type; nil: the cluster cannot tell now
+function undeclared_types.find(is_decided, nodes)
+  local examples = {}
   local has_asked_all = false
   local part = 0 ---@type (integer|string)?
   while part do
@@ -61,7 +70,7 @@ local function find_all()
     for _, id in ipairs(page.ids) do
       local name = id:match "^([^_:][^:]*):"
       if name and not is_decided[name] then
-        has_asked_all = has_asked_all or add_declared(is_decided, core.node_list())
+        has_asked_all = has_asked_all or add_declared(is_decided, nodes)
         if not has_asked_all then return nil end
         if not is_decided[name] and is_live_actor(id) then
           examples[name] = id
@@ -81,7 +90,8 @@ local function run_search(done)
     search = nil
     done:resolve(true)
   end })
-  found = find_all() or found
+  local own = undeclared_types.declared_by { core.node_self() } or {}
+  found = undeclared_types.find(own, core.node_list()) or found
   fresh_until = core.now() + REST * core.busy(core.self())
 end
 

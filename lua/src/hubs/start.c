@@ -2,8 +2,10 @@
  * they are read in pieces: all are checked first, then the hub begins, and gets them. */
 #include <string.h>
 
+#include "hub/trial.h"
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
+#include "process/lsched.h"
 #include "storage/client.h"
 #include "storage/storage.h"
 
@@ -120,6 +122,19 @@ static int metadata(lua_State *L, start *s) {
   return lph_child_metadata(s->ctx, L, S_METADATA, PH_ECONFIG, &s->scratch, &s->metadata, &given);
 }
 
+static bool is_in_callback(const ph_proc *p) {
+  return p->bh == &lph_server_bh && ((const lph_proc *)p->data)->task;
+}
+
+/* phub's own children run none of the program's code as they start, apart from these. */
+static bool is_exempt(const ph_entry *entry) {
+  bool runs_program =
+      !strcmp(entry->module, "phub.actor.types") || !strcmp(entry->module, "phub.os_process");
+  return !runs_program && strncmp(entry->module, "phub.", strlen("phub.")) == 0;
+}
+
+static const ph_trial_host trial_host = {.is_in_callback = is_in_callback, .is_exempt = is_exempt};
+
 static int add(lua_State *L, start *s) {
   if (!s->hub->h) return lph_error(L, PH_ENOTALIVE, NULL); /* it has ended since the last piece */
   for (size_t end = s->at + PIECE; s->at < end && s->at < s->count;) {
@@ -131,6 +146,7 @@ static int add(lua_State *L, start *s) {
     if (refused) return refused;
   }
   if (s->at < s->count) return LPH_GO_ON;
+  if (ph_hub_begin_trial(s->hub->h, &trial_host)) return lph_error(L, PH_ENOMEM, NULL);
   ph_hub_propose(s->hub->h, s->op);
   s->op = NULL;
   s->hub = NULL; /* the caller's */

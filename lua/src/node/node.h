@@ -2,6 +2,7 @@
 #ifndef LPH_NODE_H
 #define LPH_NODE_H
 
+#include "hub/rejections.h"
 #include "process/lsched.h"
 
 /* node.c, ask.c */
@@ -14,7 +15,9 @@ void lph_status_ready(lph_status *s); /* there may be requests */
 void lph_status_free(lph_status *s);
 
 /* inspect.c, notify.c, processes.c */
-extern const luaL_Reg lph_rejection_functions[];
+extern const luaL_Reg lph_rejection_functions[], lph_trial_functions[];
+/* rejections.c. Sets the fields `fault`, `example` and `reason` of the table on the top. */
+void lph_set_rejection(lua_State *L, const ph_rejection *x);
 extern const luaL_Reg lph_inspect_functions[], lph_notify_functions[], lph_processes_functions[];
 
 /* log.c */

@@ -66,8 +66,11 @@ static int process_of_serial(lua_State *L) {
   return 1;
 }
 
+static void push_task(lua_State *L, const lph_task *t);
+
 /* process_of_child(hub, id) -> the pid of this node's instance, also while that starts or stops. A
- * start function that has begun no process yet runs in the name of the hub's process. */
+ * start function that has begun no process yet runs in the name of the hub's process. The task of
+ * a start function follows. */
 static int process_of_child(lua_State *L) {
   size_t n;
   lph_ctx *ctx = lph_get(L);
@@ -81,7 +84,8 @@ static int process_of_child(lua_State *L) {
     pid = has_begun ? start->made->pid : start->self;
   }
   lph_push_pid(L, pid);
-  return 1;
+  if (start) push_task(L, start);
+  return start ? 2 : 1;
 }
 
 /* ---- What a process does --------------------------------------------------------------------- */

@@ -1,32 +1,39 @@
-/* The children that fail on this node, for lua/phub/inspect/rejections.lua. */
+/* The children that fail on this node, and the members that are gone, for lua/phub/inspect. */
 #include "hub/rejections.h"
 
+#include "hub/stats.h"
+#include "hubs/child.h"
 #include "hubs/hubs.h"
 #include "node/node.h"
 
 static const char *const FAULTS[PH_FAULTS] = {
     [PH_FAULT_INSTALL] = "install", [PH_FAULT_MIGRATION] = "migration",
     [PH_FAULT_CAPTURE] = "capture", [PH_FAULT_START] = "start",
-    [PH_FAULT_CRASH] = "crash",     [PH_FAULT_HANDOVER] = "handover"};
+    [PH_FAULT_CRASH] = "crash",     [PH_FAULT_HANDOVER] = "handover",
+    [PH_FAULT_NEWER] = "newer"};
 
 typedef struct group {
   ph_rejection example;
   lua_Integer count;
 } group;
 
+void lph_set_rejection(lua_State *L, const ph_rejection *x) {
+  lph_field(L, "fault", FAULTS[x->fault]);
+  lua_pushlstring(L, x->id.p, x->id.n);
+  lua_setfield(L, -2, "example");
+  if (!x->reason) return;
+  lph_unpack_bytes(lph_get(L), L, x->reason);
+  lua_setfield(L, -2, "reason");
+}
+
 /* [-0, +1] */
 static void push_group(lua_State *L, const group *g) {
   lua_createtable(L, 0, 5);
-  lph_field(L, "fault", FAULTS[g->example.fault]);
-  lua_pushboolean(L, g->example.blame == PH_BLAME_NODE);
-  lua_setfield(L, -2, "stops_deploy");
+  lua_pushboolean(L, g->example.effect == PH_EFFECT_OUTAGE);
+  lua_setfield(L, -2, "is_outage");
   lua_pushinteger(L, g->count);
   lua_setfield(L, -2, "count");
-  lua_pushlstring(L, g->example.id.p, g->example.id.n);
-  lua_setfield(L, -2, "example");
-  if (!g->example.reason) return;
-  lph_unpack_bytes(lph_get(L), L, g->example.reason);
-  lua_setfield(L, -2, "reason");
+  lph_set_rejection(L, &g->example);
 }
 
 static int push_rejections(lua_State *L) {
@@ -34,7 +41,7 @@ static int push_rejections(lua_State *L) {
   group groups[2 * PH_FAULTS] = {0};
   ph_index_iter it = {0};
   for (ph_rejection x; hub && ph_hub_next_rejection(hub->h, &it, &x);) {
-    group *g = &groups[2 * x.fault + (x.blame == PH_BLAME_NODE)];
+    group *g = &groups[2 * x.fault + (x.effect == PH_EFFECT_OUTAGE)];
     if (g->count++ == 0) g->example = x;
   }
   lua_newtable(L);
@@ -46,7 +53,7 @@ static int push_rejections(lua_State *L) {
   return 1;
 }
 
-/* hub_rejections(hub) -> phub.rejection[], one for each fault and blame */
+/* hub_rejections(hub) -> phub.rejection[], one for each fault and effect */
 static int hub_rejections(lua_State *L) {
   return lph_resting(lph_get(L), L, push_rejections);
 }
@@ -72,14 +79,60 @@ static int hub_has_raised_versions(lua_State *L) {
   return 1;
 }
 
-static int hub_is_on_trial(lua_State *L) {
+static void set_unloadable(void *ctx, ph_key id, const char *why) {
+  lua_State *L = ctx;
+  lua_pushlstring(L, id.p, id.n);
+  lua_pushstring(L, why ? why : "");
+  lua_rawset(L, -3);
+}
+
+static int push_unloadable(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
-  lua_pushboolean(L, hub && ph_hub_is_on_trial(hub->h));
+  lua_newtable(L);
+  if (hub) ph_hub_each_unloadable(hub->h, set_unloadable, L);
   return 1;
+}
+
+/* hub_unloadable(hub) -> errors by id, of the children for which no node can load the code */
+static int hub_unloadable(lua_State *L) {
+  return lph_resting(lph_get(L), L, push_unloadable);
+}
+
+static void set_name(void *ctx, ph_key name) {
+  lua_State *L = ctx;
+  lua_pushlstring(L, name.p, name.n);
+  lua_pushboolean(L, true);
+  lua_rawset(L, -3);
+}
+
+static int push_absent(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_newtable(L);
+  if (hub) ph_hub_each_absent(hub->h, set_name, L);
+  return 1;
+}
+
+/* hub_absent_members(hub) -> a set of names */
+static int hub_absent_members(lua_State *L) {
+  return lph_resting(lph_get(L), L, push_absent);
+}
+
+static int push_starts(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_newtable(L);
+  if (hub) lph_children_starting(hub, (uint64_t)luaL_checkinteger(L, 2), set_name, L);
+  return 1;
+}
+
+/* hub_slow_starts(hub, ms) -> the set of the ids whose start functions have run for so long */
+static int hub_slow_starts(lua_State *L) {
+  return lph_resting(lph_get(L), L, push_starts);
 }
 
 const luaL_Reg lph_rejection_functions[] = {{"hub_rejections", hub_rejections},
                                             {"child_rejection", child_rejection},
                                             {"hub_has_raised_versions", hub_has_raised_versions},
-                                            {"hub_is_on_trial", hub_is_on_trial},
+                                            {"hub_unloadable", hub_unloadable},
+                                            {"hub_absent_members", hub_absent_members},
+                                            {"hub_slow_starts", hub_slow_starts},
                                             {NULL, NULL}};
