@@ -37,6 +37,22 @@ describe("the JSON of the commands", function()
     assert.matches("an object expected", select(2, state_json.decode('{"state": {"$object": 1}}', "a")))
   end)
 
+  it("keeps the null members of a state's objects", function()
+    local core, state_json = require "phub.core", require "phub.command.state.json"
+    local public = require "phub.json"
+    local text = '[{"a":null,"b":{"c":null}},{"$bytes":null},{"5":1,"d":null},{"e":2,"f":null}]'
+    local state = public.decode '[{"a":null,"b":{"c":null}},{"$bytes":null},{"d":null},{"e":null,"f":null,"g":1}]'
+    state[3][5], state[4].e, state[4].g = 1, 2, nil
+    local line = state_json.encode("h", "a", core.state_pack(state))
+    assert.matches('{"a":{"$lua":"null"},', line, 1, true)
+    local packed = assert(state_json.decode(line, "a")).packed
+    assert.equal(text, public.encode(core.state_unpack(packed).state))
+    assert.equal(line, state_json.encode("h", "a", packed))
+    for _, misplaced in ipairs { "%s", "[%s]", '{"$table": [[%s, 1]]}' } do
+      assert.matches("can only be the value", select(2, state_json.parse(misplaced:format '{"$lua": "null"}')))
+    end
+  end)
+
   it("writes what other programs read as the same", function()
     local value = {
       text = 'a "b" \\ /\n\t\0\127 \u{e4}\u{20ac}\u{1f600}', list = { 1, 2.5, -3, true, false, { {} } },

@@ -31,7 +31,10 @@ local function from_hex(text)
   return bytes --[[@as string]]
 end
 
-local CONSTANTS = { inf = math.huge, ["-inf"] = -math.huge, nan = 0 / 0 }
+local function NULL() end -- stands for the value of a null member of a JSON object
+local CONSTANTS = { inf = math.huge, ["-inf"] = -math.huge, nan = 0 / 0, null = NULL }
+local NO_CONSTANT = '"inf", "-inf", "nan", "nil" or "null" expected after "$lua"'
+local MISPLACED_NULL = '{"$lua": "null"} can only be the value of a name in an object'
 
 local untag
 
@@ -43,16 +46,34 @@ local function untag_item(parsed)
   return item
 end
 
+--- Turns the fields that hold NULL into null members.
+---@param t table
+---@return table
+local function take_nulls(t)
+  local names = {}
+  for key, item in pairs(t) do
+    if key == NULL or item == NULL and type(key) ~= "string" then refuse(MISPLACED_NULL) end
+    if item == NULL then
+      table.insert(names, key)
+      t[key] = nil
+    end
+  end
+  if not names[1] then return t end
+  table.sort(names)
+  return core.json_set_nulls(setmetatable(t, core.json_decoded), names)
+end
+
 --- How the content of each tag is read.
 ---@type table<string, fun(content: any): any>
 local TAGS = {
   ["$bytes"] = from_hex,
   ["$lua"] = function(name)
-    return name ~= "nil" and (CONSTANTS[name] or refuse '"inf", "-inf", "nan" or "nil" expected after "$lua"') or nil
+    return name ~= "nil" and (CONSTANTS[name] or refuse(NO_CONSTANT)) or nil
   end,
   ["$object"] = function(content)
     local fields = untag(content)
-    if type(fields) ~= "table" or getmetatable(fields) then refuse 'an object expected after "$object"' end
+    local is_plain = type(fields) == "table" and (getmetatable(fields) or core.json_decoded) == core.json_decoded
+    if not is_plain then refuse 'an object expected after "$object"' end
     return setmetatable(fields, core.json_object)
   end,
   ["$packed"] = function(text)
@@ -71,7 +92,7 @@ local TAGS = {
         refuse 'a key in "$table" is invalid or occurs twice'
       end
     end
-    return result
+    return take_nulls(result)
   end,
 }
 
@@ -89,7 +110,15 @@ function untag(parsed)
   local tag = tag_of(parsed)
   if tag then return TAGS[tag](parsed[tag]) end
   for key, item in pairs(parsed) do parsed[key] = untag_item(item) end
-  return parsed
+  return take_nulls(parsed)
+end
+
+---@param parsed any  no value in a table
+---@return any
+local function untag_whole(parsed)
+  local whole = untag(parsed)
+  if whole == NULL then refuse(MISPLACED_NULL) end
+  return whole
 end
 
 -- ---- writing -------------------------------------------------------------------------------------
@@ -115,6 +144,7 @@ local function encode_leaf(x)
   if kind == "integer" or kind == "boolean" then return tostring(x) end
   if kind == "float" then return encode_float(x) end
   if x == nil then return tagged("$lua", "nil") end
+  if x == NULL then return tagged("$lua", "null") end
   return tagged("$packed", core.hex_encode(assert(core.state_pack(x))))
 end
 
@@ -135,11 +165,23 @@ local PUNCTUATION = {
   pairs = { open = '{"$table":[[', after_key = ",", between = "],[", close = "]]}" },
 }
 
+---@param x any
+---@return any  for an object with null members, a copy in which they hold NULL
+local function with_nulls(x)
+  local names = type(x) == "table" and core.json_nulls(x)
+  if not names then return x end
+  local copy = {}
+  for _, name in ipairs(names) do copy[name] = NULL end
+  for key, item in pairs(x) do copy[key] = item end
+  return setmetatable(copy, getmetatable(x))
+end
+
 --- Appends the pieces of a value's text, so that no text is copied once for each table around it.
 --- Keys are sorted, so that equal states have equal texts.
 ---@param pieces string[]
 ---@param x any
 local function append(pieces, x)
+  x = with_nulls(x)
   local metatable = getmetatable(x)
   if metatable == core.json_object or metatable == core.json_decoded and next(x) == nil then
     pieces[#pieces + 1] = '{"$object":'
@@ -220,9 +262,9 @@ local function change_of(line, id)
   end
   if revision ~= nil and type(revision) ~= "string" then refuse '"revision": a string expected' end
   if line.id ~= nil and untag(line.id) ~= id then refuse(('"id" is not %s'):format(encode(id))) end
-  local packed, err = core.state_pack(untag(line.state))
+  local packed, err = core.state_pack(untag_whole(line.state))
   return { packed = packed or refuse(err.message), version = version, revision = revision,
-    rows = untag(line.rows), timers = untag(line.timers) }
+    rows = untag_whole(line.rows), timers = untag_whole(line.timers) }
 end
 
 --- The change that the input of `phub state set` asks for. Its `rows` are as given, for state_rows.changes.
@@ -247,7 +289,7 @@ end
 function state_json.parse(text)
   local parsed, problem = value.parse(text, "the state", JSON_RULES)
   if problem then return nil, "invalid JSON: " .. problem end
-  local ok, result = pcall(untag, parsed)
+  local ok, result = pcall(untag_whole, parsed)
   if ok then return result end
   return nil, type(result) == "table" and rawget(result, "problem") or error(result, 0)
 end
