@@ -93,3 +93,8 @@ restart(nodes[2], nil)
 fail_over("from_the_previous_release", nodes[3], nodes[1], OLD)
 restart(nodes[3], nil)
 fail_over("within_this_release", nodes[3], nodes[1], NEW)
+
+nodes[3].tree = other
+nodes[3]:start()
+eventually(function() return nodes[1].process.errors:find "is refused: it runs the previous release" end, gateway.MS)
+print("ok", "the previous release cannot come back once null members are stored")
