@@ -261,7 +261,7 @@ describe("phub serve", function()
     for _, name in ipairs { "sub", "counter", "data" } do assert(uv.fs_mkdir(pages .. "/" .. name, 448)) end
     for _, name in ipairs {
       "index.html", "sub/index.html", "a b.CSS", ".env", "counter/a", "app.lua", "data/hub.db", "data/hub.db-wal",
-      "data/lock",
+      "data/lock", "data/state-fields",
     } do
       folders.write(pages .. "/" .. name, name)
     end
@@ -278,7 +278,7 @@ describe("phub serve", function()
     local upwards = "../" .. outside:match "[^/]+/[^/]+$"
     for _, path in ipairs {
       upwards, upwards:gsub("%.%./", "%%2e%%2e%%2f"), outside, "link.txt", ".env", "app.lua", "app.lua%00.txt", "data/",
-      "data/hub.db", "data/hub.db-wal", "data/lock",
+      "data/hub.db", "data/hub.db-wal", "data/lock", "data/state-fields",
     } do
       assert.equal(404, visitor:get("/" .. path), path)
     end

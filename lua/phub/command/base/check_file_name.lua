@@ -2,7 +2,9 @@
 local core = require "phub.core"
 
 local NO_FILE = "the name of a regular file expected"
-local IS_STORAGE_FILE = { ["hub.db"] = true, ["hub.db-wal"] = true, ["hub.db-shm"] = true, lock = true }
+local IS_STORAGE_FILE = {
+  ["hub.db"] = true, ["hub.db-wal"] = true, ["hub.db-shm"] = true, lock = true, ["state-fields"] = true,
+}
 
 --- The file replaces whatever has its name, even a device or a link such as /dev/stdout. The name is checked without
 --- opening it, which would block on a FIFO.

@@ -14,6 +14,7 @@ local function set_of(words)
 end
 
 local BACKUPS = set_of "bak backup bk old orig rej save swo swp"
+local STORAGE_FILES = set_of "copy-of last-backup lock next-point state-fields"
 local DATA_SIGNATURES = {
   "^phub backup\n", -- also a point of an archive
   "^SQLite format 3\0" .. ("."):rep(52) .. "phub", -- a storage, by its application_id
@@ -114,8 +115,9 @@ end
 --- A storage may have any name, and its database is refused by `is_name`.
 ---@param path string  absolute
 ---@return boolean
-function private.is_storage_lock(path)
-  return path:sub(-5) == "/lock" and core.real_path(path:sub(1, -5) .. "hub.db") ~= nil
+function private.is_storage_file(path)
+  local directory, name = path:match "^(.*/)(.*)$"
+  return STORAGE_FILES[name] ~= nil and core.real_path(directory .. "hub.db") ~= nil
 end
 
 return private

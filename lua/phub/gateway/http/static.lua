@@ -49,7 +49,7 @@ local function resolve(site, name)
   local path, kind = core.real_path(root .. name)
   if not path or path:sub(1, #root + 1) ~= root .. "/" then return nil end
   if private.is_target(root, path:sub(#root + 1)) then return nil end
-  if kind == "file" and (private.has_private_content(path, site.secrets) or private.is_storage_lock(path)) then
+  if kind == "file" and (private.has_private_content(path, site.secrets) or private.is_storage_file(path)) then
     return nil
   end
   return path, kind
