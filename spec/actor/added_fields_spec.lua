@@ -51,6 +51,26 @@ describe("a field that a deploy adds to state", function()
     assert.equal("none", cluster[1]:run(get, "a"))
   end)
 
+  it("is refused again once a migration has been rolled back", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = file_of(OLD) }
+    cluster:deploy(file_of(MIGRATED))
+    cluster:deploy(file_of(OLD))
+    assert.error_matches(function() cluster:deploy(file_of(ADDED)) end, "adds limit to state.*state_version = 2")
+  end)
+
+  it("is refused by a node with an empty directory, which asks the others", function()
+    local cluster <close> = testing.cluster { nodes = 2, actors = file_of(OLD) }
+    cluster.actors.file = file_of(ADDED)
+    assert.error_matches(function() cluster:add() end, REFUSAL)
+  end)
+
+  it("passes on a node that has missed the deploy which had it", function()
+    local cluster <close> = testing.cluster { nodes = 3, actors = file_of(OLD) }
+    cluster:deploy(file_of(DEFAULT), { nodes = { 1 } })
+    cluster:deploy(file_of(ADDED), { nodes = { 3 } })
+    assert.equal(100, cluster[3]:run(function() return require "phub.actor.base.registry".get "wallet".state.limit end))
+  end)
+
   it("is refused if it replaces a default, or if its type is declared after the start", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = file_of "defaults = { limit = 1 }" }
     local function declare(state) require "phub.actor"("late", { state = state }) end
@@ -74,6 +94,10 @@ describe("a field that a deploy adds to state", function()
     }
     assert.equal(1, refused:wait(gateway.MS).code)
     assert.matches("app.lua:2: .*" .. REFUSAL, refused.errors)
+
+    postgres:sql("drop table phub.state_field; create role guest; grant select, insert on phub.session to guest",
+      "added_fields")
     assert.same({ 200, 50 }, { table.unpack({ serve(DEFAULT):await_ready():post "/wallet/a/get" }, 1, 2) })
+    assert.equal("t", postgres:sql("select has_table_privilege('guest', 'phub.state_field', 'insert')", "added_fields"))
   end)
 end)

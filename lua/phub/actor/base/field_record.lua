@@ -10,6 +10,7 @@ local field_record = {}
 ---@alias phub.actor.field_lines table<string, true>
 
 ---@class phub.actor.field_record
+---@field is_local? true  each node has its own
 ---@field read fun(): phub.actor.field_lines?, any
 ---@field write fun(lines: phub.actor.field_lines): any, any  all of them, the stored ones too
 
@@ -17,7 +18,17 @@ local QUERY_MS = 5000
 local HAS_TABLE = "select 1 where to_regclass('phub.state_field') is not null"
 -- Nodes that start together would fail to create the same table. The number is that of the schema's set-up.
 local LOCK = "select pg_advisory_xact_lock(1885893986)"
-local CREATE = "create table if not exists phub.state_field (hub bigint, line text, primary key (hub, line))"
+-- Whoever may use the sessions needs the same rights here.
+local CREATE = [[
+do $$ declare r record; begin
+  create table if not exists phub.state_field (hub bigint, line text, primary key (hub, line));
+  for r in select a.privilege_type, a.grantee from pg_class c,
+    aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) a where c.oid = 'phub.session'::regclass
+  loop
+    execute format('grant %s on phub.state_field to %s', r.privilege_type,
+      case when r.grantee = 0 then 'public' else r.grantee::regrole::text end);
+  end loop;
+end $$]]
 local SELECT = "select line from phub.state_field where hub = $1"
 local INSERT = "insert into phub.state_field select $1, unnest(string_to_array($2, chr(10))) on conflict do nothing"
 
@@ -32,7 +43,7 @@ function field_record.in_directory(directory)
     return lines
   end
   local function write(lines) return core.replace_file(path, table.concat(sorted_keys(lines), "\n") .. "\n") end
-  return { read = read, write = write }
+  return { is_local = true, read = read, write = write }
 end
 
 --- For the running hub. Its functions wait for the database.
