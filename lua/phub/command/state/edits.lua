@@ -5,6 +5,7 @@ local edits = {}
 
 local DRIFT_MS = 1000 -- moves and corrections of the clock shift a due time
 local MAX_EXACT = 1 << 53 -- a double holds every integer up to this
+local MAX_DOUBLE_DIGITS = 17
 local MAX_NAMES, MAX_NAME_BYTES = 5, 60
 local TIMERS_DIFFER = 'timers cannot be set here, and these differ: %s. Leave "timers" out to keep the saved ones. ' ..
   "A method can set timers, and phub restore FILE --only ID brings them back"
@@ -13,15 +14,18 @@ local ROUNDED = "the input has %s where %d is saved, as if a tool had rounded it
 
 -- ---- timers --------------------------------------------------------------------------------------
 
---- An interval moves on by itself.
+--- An interval moves on by itself, by at least its period.
 ---@param given any
 ---@param saved? table
 ---@return boolean
 local function is_same_timer(given, saved)
   if type(given) ~= "table" or not saved then return false end
-  local field = (saved.every or given.every) and "every" or "due"
-  if given[field] == saved[field] then return true end -- both may be infinite
-  return field == "due" and math.type(given.due) ~= nil and math.abs(given.due - saved.due) <= DRIFT_MS
+  if given.every ~= saved.every then return false end
+  if given.due == saved.due then return true end -- both may be infinite
+  if not math.type(given.due) then return saved.every ~= nil and given.due == nil end
+  local moved_ms = saved.due - given.due
+  local has_fired = saved.every ~= nil and given.due > 0 and moved_ms >= saved.every - DRIFT_MS
+  return has_fired or math.abs(moved_ms) <= DRIFT_MS
 end
 
 ---@param given any  the field "timers" of the input
@@ -69,6 +73,17 @@ function edits.large_numbers(state, rows)
   return next(found) and found or nil
 end
 
+--- Tools print a double in full, or with up to 17 digits and then zeros.
+---@param number number
+---@return boolean
+local function is_printed_double(number)
+  local double = number + 0.0
+  if number == double then return true end
+  local digits = tostring(number):match "^-?(%d-)0*$"
+  if #digits > MAX_DOUBLE_DIGITS then return false end
+  return ("%%.%de"):format(#digits - 1):format(double):match "^[^e]*":gsub("%D", "") == digits
+end
+
 ---@param given phub.state.numbers
 ---@param saved? phub.state.numbers
 ---@return string? problem
@@ -80,7 +95,8 @@ function edits.check_numbers(given, saved)
   end
   for text, number in pairs(given) do
     local original = lost[number + 0.0]
-    if original and not saved[text] then return ROUNDED:format(tostring(number), original) end
+    local is_rounded = original and not saved[text] and is_printed_double(number)
+    if is_rounded then return ROUNDED:format(tostring(number), original) end
   end
 end
 
