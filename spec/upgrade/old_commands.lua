@@ -53,6 +53,9 @@ for number, pair in ipairs { { member, OLD }, { old, {} } } do
   phub("restore", backup, "--yes", "--only", "item:i1", "item:i2")
   assert(phub("find", "item", "a<9", "--count") == "2\n")
   phub("restore", backup, "--yes", "--replace", "--only", "item:i1", "item:i2")
+  phub("each", "item:i1", "item:i2", "--yes", "--file", folder .. "/calls" .. number, "--call", "run", "return 1")
+  assert(not phub "ps":find "_each:") -- which 0.9.0 could not run
+  phub("state", "set", "item:i2", phub("state", "get", "item:i2"))
 end
 member:eval_within(WAIT_MS, [[
   for i = 101, 140 do assert(Item("i" .. i, { timeout = 60000 }):run "select(2, ...).delete { erase = true }") end ]])

@@ -13,6 +13,7 @@ local jobs = {}
 ---@class phub.each.item
 ---@field id string
 ---@field life? string  that may be deleted
+---@field is_callable? boolean  when it was listed
 ---@field number? integer  its position in the job
 ---@field failures? integer  calls that were rolled back. A key keeps its error, so the next call needs another key
 ---@field outcome? phub.each.outcome  nil while it is open

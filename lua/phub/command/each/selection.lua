@@ -73,6 +73,7 @@ local function with_lives(session, sink, plan, is_decoded)
         return true
       end
       item.life = facts.life
+      item.is_callable = facts.exists or facts.has_journal
       if item.life and facts.matches ~= false then table.insert(items, item) end
     end)
     table.sort(items, function(a, b) return a.id < b.id end)
@@ -221,7 +222,20 @@ function selection.fill(session, plan, words, list)
   return found.certain[1] and refusal(found.certain)
 end
 
---- An id of which nothing is stored stays in the list, and counts as no longer there.
+--- A call creates no actor, so a misspelt id would be left out.
+---@param session phub.each.session
+---@param items phub.each.item[]
+---@return phub.error?
+local function check_callable(session, items)
+  local candidates = core.copy(items)
+  return with_lives(session, function()
+    for _, item in ipairs(candidates) do
+      if not item.is_callable then return refusal { item.id .. " does not exist: correct the id, or leave it out" } end
+    end
+  end)(candidates)
+end
+
+--- For a deletion, an id of which nothing is stored stays in the list, and counts as no longer there.
 ---@param session phub.each.session
 ---@param type_name string
 ---@param ids string[]
@@ -235,7 +249,7 @@ function selection.fill_by_ids(session, type_name, ids, list)
   end
   if session.given.call then
     local _, err = work.check_call(session, type_name, session.given.call)
-    return err or list:append(items)
+    return err or check_callable(session, items) or list:append(items)
   end
   local problem = with_lives(session, function(stored)
     if #stored == #items then return nil end
