@@ -68,10 +68,10 @@ describe("a command", function()
       phub backup --hub actors good.phub
       phub call customer:gone drop
       head -c -10 good.phub >cut.phub
-      mkdir -p lost/partial lost2 used app && echo 00000007 | tee lost/lock lost2/lock
+      mkdir -p lost/partial lost2 used unreadable app && echo 00000007 | tee lost/lock lost2/lock
       touch lost/partial/mine lost2/hub.db
       echo x | tee used/hub.db app/app.lua app/package.json
-      mkfifo fifo && ln -s nowhere dangling]]
+      mkfifo fifo unreadable/hub.db && ln -s nowhere dangling]]
     assert.equal(1, (run "phub each customer --yes --timeout 1 --call credit 10"))
     eventually(function() return run "phub restore good.phub --only customer:gone --dry-run" == 1 end, gateway.MS)
     eventually(function() return not succeed "phub ps":find "customer:gone" end, gateway.MS)
@@ -107,6 +107,7 @@ describe("a command", function()
     { "phub each customer tenant=1042 --delete --yes", 'write \'tenant="1042"\'' },
     { "phub each customer tenant==acme --delete --yes", "write tenant=acme" },
     { "phub each customer --yes --call absent", "absent" },
+    { "phub each customer:ann customer:bbo --yes --call credit 1", "customer:bbo does not exist" },
     { "cd app; phub each customer --yes --call credit 10", "unfinished.*%-%-resume /.*%-%-again" },
     { "phub each customer --yes --file fifo --call credit 1", "regular file" },
     { "phub each customer --yes --file dangling --call credit 1", "regular file" },
@@ -119,9 +120,10 @@ describe("a command", function()
     { "phub backup --archive archive --hub nowhere", "nowhere" },
     { "phub restore good.phub", "empty cluster" },
     { "phub restore good.phub --storage used", "has a storage already" },
+    { "phub restore good.phub --storage unreadable", "has a storage already" },
     { "phub restore cut.phub --storage lost", "cut.phub" },
     { "phub restore cut.phub --storage lost2", "cut.phub" },
-    { "phub restore absent.phub --storage new", "absent.phub" },
+    { "phub restore absent.phub --storage new/shop/data", "absent.phub" },
     { "phub restore good.phub --only customer:ann --yes", "%-%-replace" },
     { "phub restore good.phub --only customer:ann --replace", "no %-%-yes" },
     { "phub restore good.phub --only customer:ann customer:absent --replace --yes", "no such actor" },

@@ -26,11 +26,16 @@ function Directory:clear_workspace()
   end
 end
 
+--- Also if this user cannot read it.
+---@param path string
+---@return boolean
+local function exists(path) return core.file_owner(path) ~= nil end
+
 --- A node that has refused to start without its database may have left an empty one.
 ---@param path string
 ---@return boolean
 local function has_content(path)
-  if not core.real_path(path) then return false end
+  if not core.real_path(path) then return exists(path) end
   local file <close>, size = core.open_file(path)
   return not file or size > 0
 end
@@ -86,8 +91,13 @@ function directory.open(path)
   end
   local workspace, lock_path = path .. "/partial", path .. "/lock"
   local created = {}
-  for _, name in ipairs { workspace, lock_path, path } do
-    if not core.real_path(name) then table.insert(created, name) end
+  for _, name in ipairs { workspace, lock_path } do
+    if not exists(name) then table.insert(created, name) end
+  end
+  local folder = path
+  while folder and not exists(folder) do
+    table.insert(created, folder)
+    folder = folder:match "^(.*[^/])/+[^/]"
   end
   local ok, problem = core.make_storage_directory(path)
   if not ok then return failed(path, problem) end
