@@ -92,7 +92,7 @@ local function accept_loss(event)
   check_report(event, loss)
   excuse(event, loss)
   event.site.cluster:note("the operator accepts the loss of " .. losses.describe(loss), 0)
-  for _, id in ipairs(ruined) do audit.succeed(event, "stop", id) end
+  for _, id in ipairs(ruined) do audit.succeed(event, "stop", id, "--yes") end
   audit.succeed(event, "verify", "--accept-loss")
   check_report(event, loss)
   life.symptoms = {}

@@ -88,7 +88,9 @@ local function restore_account(event, given)
   local id = "account:" .. given.account
   life:cancel_events(event, function(other) return other.actors[id] or other.called[id] end)
   life.ledger.restored_by[given.account] = event.number
-  local function restore() return event:command("restore", backup.path, "--yes", "--replace", "--only", id) end
+  local function restore()
+    return event:command("restore", backup.path, "--yes", "--replace", "--skip-overdue", "--only", id)
+  end
   if restarts.disturb(event, given, restore).code ~= 0 then
     audit.succeed(event, "restore", backup.path, "--yes", "--replace", "--timers", "skip", "--only", id)
   end
