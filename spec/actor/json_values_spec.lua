@@ -13,7 +13,9 @@ local EMPTY = {}
 local Doc = actor("doc", { state = { count = 0, seats = {} }, rows = { copies = {} }, reads = { "get", "plan" },
   view_type = SHAPE, view = function(self) return { seats = self.seats, rows = { EMPTY }, tags = EMPTY } end,
   public = { put = "value: any", get = "", seat = "-> { [string]: string }", plan = "-> " .. SHAPE, cut = "",
-    mean = "how: string" } })
+    mean = "how: string",
+    echo = "value: { user: { name: string? }, sums: { [string]: integer }, rest: { [string]: any } }" } })
+function Doc:echo(value) return value end
 function Doc:put(value)
   self.value = value
   actor.rows "copies":put(1, value)
@@ -111,6 +113,12 @@ describe("a client", function()
     cluster[1]:start()
     cluster:sleep(100)
     assert.equal(("[%s,%s,%s,0]"):format(text, text, text), (request "a/get"))
+  end)
+
+  it("cannot store a null member for which a signature has no place", function()
+    local given = '{"rest":{"a":null},"sums":{"b":1,"c":null},"user":{"is_admin":null,"name":null},"x":null}'
+    local expected = '{"rest":{"a":null},"sums":{"b":1},"user":{"name":null}}'
+    assert.equal(expected, (request("a/echo", '{"value":' .. given .. "}")))
   end)
 
   it("gets objects for declared maps and records, and the actor's tables stay as they are", function()

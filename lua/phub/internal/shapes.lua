@@ -201,6 +201,23 @@ function CONTENTS.record(shape, record, is_exact)
   end
 end
 
+--- `pairs` does not show null members, so those that the shape has no place for would pass unchecked.
+---@param shape phub.shape  a map or a record
+---@param object table
+---@param nulls string[]
+---@return table  the object, or a copy
+local function drop_undeclared_nulls(shape, object, nulls)
+  if shape.element and shape.element.kind == "any" then return object end
+  local declared = {}
+  for _, name in ipairs(nulls) do
+    if shape.fields and shape.fields.names[name] then table.insert(declared, name) end
+  end
+  if #declared == #nulls then return object end
+  local copy = setmetatable({}, getmetatable(object))
+  for key, value in pairs(object) do copy[key] = value end
+  return core.json_set_nulls(copy, declared)
+end
+
 --- Returns the value as a method gets it, in which 2.0 has become 2 where an integer is declared. Changes its tables.
 ---@param shape phub.shape
 ---@param value any  not nil
@@ -224,6 +241,8 @@ function shapes.convert(shape, value, is_exact)
     if is_exact then return nil, mismatch end
     value = wants_object and setmetatable({}, core.json_object) or {}
   end
+  local nulls = wants_object and core.json_nulls(value)
+  if nulls then value = drop_undeclared_nulls(shape, value, nulls) end
   local problem = CONTENTS[kind](shape, value, is_exact)
   if problem then return nil, problem end
   return value
