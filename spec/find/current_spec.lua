@@ -145,6 +145,15 @@ describe("a find", function()
     assert.matches("migrate_state fails for some states of lot", cluster:log())
   end)
 
+  it("logs the remedy if the older states cannot be read in time", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = file_of "" }
+    cluster[1]:run(put, { a = { price = 1 } })
+    cluster:sleep(5000)
+    cluster:deploy(file_of "state_version = 2, migrate_state = function() require 'phub'.process.sleep(60000) end,")
+    assert.equal(503, cluster[1]:request { path = "/_list/lot/all", method = "GET", backend = true }.status)
+    assert.matches("run phub state migrate lot", cluster:log())
+  end)
+
   it("without a limit returns all rows, or fails beyond max_message, also in a method", function()
     local query = require "phub.find.query"
     local cluster <close> = testing.cluster { nodes = 1, actors = file_of "", node = { max_message = 16384 } }

@@ -8,6 +8,7 @@ local core = require "phub.core"
 local fields = require "phub.find.fields"
 local order = require "phub.find.order"
 local pages = require "phub.find.pages"
+local program = require "phub.internal.program"
 local query = require "phub.find.query"
 local states = require "phub.find.states"
 
@@ -180,8 +181,9 @@ end
 function Judgement:drain_older()
   local plan = derive(self.plan, { conditions = {}, select = {}, below_version = self.def.state_version })
   local err = self:drain { plan = plan, is_ordered = not plan.order }
-  if err and err.code == "timeout" then return core.error("timeout", LATE:format(plan.type)) end
-  return err
+  if not (err and err.code == "timeout") then return err end
+  program.advise(self.def.place, LATE, plan.type) -- a gateway does not pass the message on
+  return core.error("timeout", LATE:format(plan.type))
 end
 
 --- Adds the actors that match by their stored fields. Their page or count is the result, if there are no other actors.
