@@ -98,17 +98,19 @@ end
 
 ---@return table  `io` without the standard input
 local function new_io()
-  local own = setmetatable({ stdin = setmetatable({}, { __index = refuse_input }) }, { __index = io })
-  function own.input(...)
-    local file = io.input(...)
-    return file == io.stdin and own.stdin or file
+  local stdin = setmetatable({}, { __index = refuse_input })
+  ---@param ... any
+  ---@return any
+  local function input(...)
+    local file = (io.input --[[@as function]])(...)
+    return file == io.stdin and stdin or file
   end
-  function own.read(...) return own.input():read(...) end
-  function own.lines(path, ...)
+  local function read(...) return input():read(...) end
+  local function lines(path, ...)
     if path then return io.lines(path, ...) end
-    return own.input():lines(...)
+    return input():lines(...)
   end
-  return own
+  return setmetatable({ stdin = stdin, input = input, read = read, lines = lines }, { __index = io })
 end
 
 --- The pid of a living process, from the text that the shell or `phub ps` has printed.

@@ -99,7 +99,7 @@ local function perform(session, job)
   if not file or problem then return fail(problem) end
   local _ <close> = job.file
   local code = report(session.given, job, work.perform(session, job, jobs.open_items(job, file)))
-  problem = job.counts.open == 0 and repeats.close(session, job)
+  problem = job.counts.open == 0 and repeats.close(session, job) or nil
   if problem then
     return fail(("the end of the run is not recorded (%s); %s"):format(problem, resume_hint(session.given, job)))
   end

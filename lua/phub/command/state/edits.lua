@@ -37,7 +37,7 @@ function edits.check_timers(given, saved)
   local differs = {}
   for name, timer in pairs(given) do differs[tostring(name)] = not is_same_timer(timer, saved[name]) or nil end
   for name in pairs(saved) do differs[name] = given[name] == nil or differs[name] end
-  local names = sorted_keys(differs)
+  local names = sorted_keys(differs) ---@type string[]
   if not names[1] then return nil end
   local shown = {}
   for i = 1, math.min(#names, MAX_NAMES) do shown[i] = names[i]:sub(1, MAX_NAME_BYTES) end
