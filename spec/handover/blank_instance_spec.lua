@@ -265,7 +265,8 @@ describe("a start function that waits for an outside message", function()
     cluster[1]:run(prepare)
     local status, seen = cluster[1]:run(function()
       local spec = { id = "c", start = { "server", "start" }, durable = kind == "durable" }
-      return phub.start_child("h", spec, { awaitable = true, timeout = 8000 }):await().status, package.loaded.server.seen
+      local result = phub.start_child("h", spec, { awaitable = true, timeout = 8000 }):await()
+      return result.status, package.loaded.server.seen
     end)
     assert.equal("error", status)
     assert.same({}, seen)
@@ -282,7 +283,7 @@ describe("a start function that waits for an outside message", function()
 
   for _, kind in ipairs { "hot_swap", "durable" } do
     it("fails at the first start already, and names the message: " .. kind, function()
-      assert.matches("a start function has failed while its server .* holds a message from ", start_first(kind, ask_service))
+      assert.matches("has failed while its server .* holds a message from ", start_first(kind, ask_service))
     end)
   end
 

@@ -29,7 +29,8 @@ end
 
 --- All children begin on the first node.
 local function new_cluster(options)
-  local cluster = testing.cluster { nodes = options.nodes or 2, timeout = 3000000, setup = function() setup(options) end }
+  local nodes = options.nodes or 2
+  local cluster = testing.cluster { nodes = nodes, timeout = 3000000, setup = function() setup(options) end }
   cluster[1]:run(function()
     for i = 1, options.children or 1 do
       assert(phub.call("h", { id = "c" .. i, start = { "server", "start" }, durable = options.durable }, 5))
