@@ -12,6 +12,7 @@ typedef struct place { /* a host */
   uint64_t now; /* its own clock: ahead of the world's while it works */
   int number;
   bool used, up, paused;
+  bool runs_timers_first; /* it has resumed, and its network is still paused */
 } place;
 
 struct ph_world {
@@ -99,14 +100,30 @@ int ph_world_rt(ph_world *w, int host, const ph_sys_host *sys_host, const ph_hub
 
 void ph_world_crash(ph_world *w, int host) {
   place *p = w->places[host];
-  p->up = p->paused = false;
+  p->up = p->paused = p->runs_timers_first = false;
   p->rt = NULL;
   ph_memnet_crash(w->net, host);
 }
 
+/* A real process that resumes may run its overdue timers before it reads its sockets, or after. */
 void ph_world_pause(ph_world *w, int host, bool paused) {
-  w->places[host]->paused = paused;
-  ph_memnet_pause(w->net, host, paused);
+  place *p = w->places[host];
+  if (p->paused == paused) return;
+  uint8_t coin = 0;
+  if (!paused) place_random(p, &coin, sizeof coin);
+  p->paused = paused;
+  p->runs_timers_first = coin & 1;
+  if (!p->runs_timers_first) ph_memnet_pause(w->net, host, paused);
+}
+
+static void run_overdue_timers(ph_world *w) {
+  for (int i = 0; i < w->count; i++) {
+    place *p = w->places[i];
+    if (!p->runs_timers_first) continue;
+    p->runs_timers_first = false;
+    if (p->rt && p->now <= ph_memnet_now(w->net)) p->step(p->ctx);
+    ph_memnet_pause(w->net, i, p->paused);
+  }
 }
 
 void ph_world_spend(ph_world *w, int host, uint64_t ns) {
@@ -133,7 +150,9 @@ static place *next_place(const ph_world *w, uint64_t *at) {
 }
 
 void ph_world_run(ph_world *w, uint64_t until) {
-  for (w->halted = false; !w->halted;) {
+  w->halted = false;
+  run_overdue_timers(w);
+  while (!w->halted) {
     uint64_t at = ph_memnet_next(w->net);
     place *p = next_place(w, &at);
     if (at > until) {
