@@ -105,8 +105,10 @@ static int take_name(ph_node *n, const char *name, size_t len, uint64_t incarnat
 
 int ph_node_name(ph_node *n, const char *name, size_t len, uint64_t incarnation) {
   int err = take_name(n, name, len, incarnation);
-  if (err == 0) n->join_count = 0; /* of a node that this one was before */
-  return err;
+  if (err) return err;
+  n->join_count = 0; /* of a node that this one was before */
+  ph_topics_named(&n->topics);
+  return 0;
 }
 
 /* As long as there is no memory for that, no node comes up. */
@@ -246,7 +248,8 @@ static bool joined(ph_node *n, uint64_t request) {
 }
 
 bool ph_node_calls_over(ph_node *n, bool late) {
-  bool over = ph_calls_end(&n->sys) == 0 && !ph_topics_relay_pending(&n->topics);
+  bool owes_messages = ph_topics_relay_pending(&n->topics) || ph_topics_have_early(&n->topics);
+  bool over = ph_calls_end(&n->sys) == 0 && !owes_messages;
   return over || (late && ph_now(n->env) >= n->leave_due);
 }
 

@@ -1,6 +1,6 @@
 /* Messages for nodes that have just come, or whose link was made again. Such a node has yet to say
  * who subscribes there. Until then the last messages of all topics are kept for it, and older ones
- * are counted. */
+ * are counted. A node that has just started keeps them for the nodes that it is about to join. */
 #include "topic/internal.h"
 
 enum { KEPT = 1000, KEPT_BYTES = 1024 * 1024, COUNTED_TOPICS = 100000 };
@@ -47,6 +47,7 @@ static dropped *dropped_get(ph__peer *p, ph__topic *t) {
 
 static void count_dropped(ph_topics *ts, const char *name, size_t n, uint64_t number) {
   ph__topic *t = ph__topic_get(ts, name, n);
+  ts->has_published = true;
   PH_EACH(ph__peer, p, &ts->peers, all) {
     if (!p->is_new || number <= p->early) continue;
     dropped *d = t ? dropped_get(p, t) : NULL;
@@ -105,7 +106,8 @@ static bool keep(ph_topics *ts, const char *name, size_t n, const void *value, s
 }
 
 void ph__early_keep(ph_topics *ts, const char *name, size_t n, const void *value, size_t len) {
-  if (!ts->newcomers) return;
+  if (!ts->is_joining) ts->has_published = true;
+  if (!ts->newcomers && !ts->is_joining) return;
   ts->early_last++;
   if (!keep(ts, name, n, value, len)) {
     /* The count is sent ahead of the kept messages, so none of these may be older than the gap. */
@@ -123,6 +125,21 @@ void ph__early_end(ph__peer *p) {
   if (p->session)
     PH_EACH(const early, e, &ts->early, list)
       if (e->number > p->early) ph__tell_late(p, e->name, e->value);
-  if (--ts->newcomers) return;
+  if (--ts->newcomers == 0 && !ts->is_joining) ph__early_free(ts);
+}
+
+void ph__early_free(ph_topics *ts) {
   while (!ph_list_empty(&ts->early)) early_free(ts, PH_FIRST(early, &ts->early, list));
+}
+
+void ph_topics_joining(ph_topics *ts, bool on) {
+  ts->is_joining = on;
+  if (on) return;
+  ts->has_published |= ts->early_count > 0;
+  if (ph_list_empty(&ts->peers)) ph__gaps_suspect(ts);
+  if (ts->newcomers == 0) ph__early_free(ts);
+}
+
+bool ph_topics_have_early(const ph_topics *ts) {
+  return ts->early_count > 0;
 }

@@ -252,7 +252,7 @@ static ph__peer *peer_new(ph_topics *ts, ph_nodeent *node) {
   if (!p) return NULL;
   p->ts = ts;
   p->node = node;
-  p->uncounted = node->losses > 0;
+  p->uncounted = node->losses > 0 || ph__may_have_missed(ts, node);
   ph_list_init(&p->crowds);
   ph_list_init(&p->place.list);
   ph_list_init(&p->sent);
@@ -284,19 +284,20 @@ static bool has_reachable_peer(const ph_topics *ts) {
 /* A node that has lost this one reports the gap when both meet again. A node that has started in
  * the meantime knows of no gap, so this node reports the gap itself. */
 static void report_gap(ph_topics *ts, const ph_nodeent *node) {
-  ph_index_iter it = {0};
   ts->may_be_cut_off = false;
-  if (node->losses > 0) return;
-  for (ph__topic *t; (t = ph_index_next(&ts->names, &it));) ph__post_missed(t, node->index, 1);
+  if (node->losses == 0) ph__gaps_report(ts, node);
 }
 
 void ph_topics_up(ph_topics *ts, ph_nodeent *node) {
   if (!node->features) return; /* this node is hidden: see cluster/hidden.c */
   node->has_left = false;
+  bool is_first_meeting = !node->topics && node->losses == 0;
+  ph__gaps_meet(ts, node);
   if (!node->topics) node->topics = peer_new(ts, node);
   if (!node->topics) return;
   if (ts->may_be_cut_off) report_gap(ts, node);
   ph__early_begin(node->topics);
+  if (is_first_meeting && ts->is_joining) node->topics->early = 0; /* all are kept for it */
   node->topics->asks = true;
   ph__topics_kick(ts);
 }
@@ -306,6 +307,12 @@ void ph_topics_down(ph_topics *ts, const ph_nodeent *node, bool graceful, bool h
   if (!p) return;
   /* After a pause, this node may find that all others have ended since they last published. */
   if (!graceful && (!has_ended || !has_reachable_peer(ts))) ts->may_be_cut_off = true;
+  if (!graceful && !has_ended) ph__gaps_lose(ts, node);
+  /* Its subscribers may have had the kept messages, and move unseen to a node that is met next. */
+  if (!graceful && ts->is_joining) {
+    ph_topics_joining(ts, false);
+    ph__gaps_suspect(ts);
+  }
   p->node->has_left = graceful;
   if (graceful) ph__transfers_note_leave(p);
   ph__tell_end(p);

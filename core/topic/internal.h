@@ -6,6 +6,7 @@
  *   tell.c     what other nodes are told: who subscribes here, and messages for their subscribers
  *   hear.c     what they tell
  *   early.c    messages for nodes that have just come
+ *   gaps.c     which of those nodes may have missed earlier messages
  *   move.h     subscriptions that move to another process: relay.c, target.c, marks.c, transfer.c,
  *              packed.c
  *
@@ -96,14 +97,15 @@ typedef struct ph__peer { /* another node */
   ph_list crowds;    /* ph__crowd.peer_list */
 
   /* tell.c: what it is told */
-  uint64_t session; /* 0: it has not asked yet */
-  uint64_t told;    /* changes up to this number, */
-  uint64_t acked;   /* of which it has confirmed so many */
-  ph__entry place;  /* in ph_topics.log, behind the last one that it was told */
-  int frames;       /* sent since it had confirmed all */
-  bool answers;     /* it waits for a first answer, even if there is nothing to tell */
-  bool synced;      /* it was sent the whole log once in this session */
-  ph_list sent;     /* ph__sent.list: messages that it has yet to confirm */
+  uint64_t session;  /* 0: it has not asked yet */
+  uint64_t told;     /* changes up to this number, */
+  uint64_t acked;    /* of which it has confirmed so many */
+  uint64_t gap_ends; /* when it has confirmed this change, all subscribers get a notice; 0: never */
+  ph__entry place;   /* in ph_topics.log, behind the last one that it was told */
+  int frames;        /* sent since it had confirmed all */
+  bool answers;      /* it waits for a first answer, even if there is nothing to tell */
+  bool synced;       /* it was sent the whole log once in this session */
+  ph_list sent;      /* ph__sent.list: messages that it has yet to confirm */
   size_t sent_count;
   uint64_t confirmed; /* those before them */
   bool is_new;        /* see early.c. Messages after this number are for it: */
@@ -202,6 +204,17 @@ void ph__early_begin(ph__peer *p);
 void ph__early_keep(ph_topics *ts, const char *name, size_t n, const void *value, size_t len);
 void ph__early_end(
     ph__peer *p); /* its subscribers are known, and it takes messages; or it has gone */
+
+void ph__early_free(ph_topics *ts);
+
+/* gaps.c */
+void ph__gaps_suspect(ph_topics *ts); /* Unknown nodes may be running, until one is met. */
+void ph__gaps_lose(ph_topics *ts, const ph_nodeent *node); /* It may still be running. */
+void ph__gaps_meet(ph_topics *ts, const ph_nodeent *node);
+bool ph__may_have_missed(const ph_topics *ts, const ph_nodeent *node); /* at the first meeting */
+/* All subscribers of this node may have missed messages of that one. */
+void ph__gaps_report(ph_topics *ts, const ph_nodeent *node);
+void ph__gaps_free(ph_topics *ts);
 
 /* hear.c */
 void ph__hear_turn(ph__peer *p); /* may free it */

@@ -31,7 +31,8 @@
  * earlier one.
  *
  * When the relay is gone or a step times out, the target gets a `topic_missed` with the count 1, as
- * the true number is unknown. Presence events do not move. */
+ * the true number is unknown. After the loss of a saver's node, that notice waits for the marks of
+ * all connected nodes. Presence events do not move. */
 #ifndef PH_TOPIC_MOVE_H
 #define PH_TOPIC_MOVE_H
 

@@ -320,6 +320,10 @@ void ph__tell_from(ph__peer *p, uint64_t session, uint64_t changes, uint64_t mes
     p->acked = changes;
   }
   if (p->acked == p->told) p->frames = 0;
+  if (p->gap_ends && p->acked >= p->gap_ends) {
+    p->gap_ends = 0;
+    ph__gaps_report(p->ts, p->node);
+  }
   if (p->told_all) ph__early_end(p);
   forget_confirmed(p->ts);
   ph__topics_kick(p->ts);

@@ -329,6 +329,7 @@ int ph_topics_init(ph_topics *ts, ph_sys *s) {
   ph_list_init(&ts->log);
   ph_list_init(&ts->ended);
   ph_list_init(&ts->early);
+  ph_list_init(&ts->absent);
   ph_list_init(&ts->transfers);
   ph_index_init(&ts->transfer_index, s->env);
   ph_list_init(&ts->requests);
@@ -347,6 +348,8 @@ void ph_topics_deinit(ph_topics *ts) {
   ph_timer_stop(&ts->sys->timers, &ts->retry);
   while (!ph_list_empty(&ts->busy)) ph__drop_events(PH_CONTAINER(ts->busy.next, ph__topic, busy));
   while (!ph_list_empty(&ts->peers)) ph__peer_free(PH_CONTAINER(ts->peers.next, ph__peer, all));
+  ph__early_free(ts);
+  ph__gaps_free(ts);
   while (!ph_list_empty(&ts->log)) {
     ph__own *o = PH_CONTAINER(ts->log.next, ph__own, log.list);
     if (o->proc) ph_unhook_end(o->proc, &o->end);

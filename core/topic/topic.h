@@ -12,7 +12,7 @@
  * subscribers of other topics.
  *
  * Left out on purpose: messages are not kept for those who subscribe later, nor counted for nodes
- * that are not in view. When such a node is back, its subscribers get a count of 1.
+ * that are not in view. When such a node comes into view, its subscribers get a count of 1.
  *
  * Events are INFO messages to the subscriber, packed lists: "topic", name, message; "topic_missed",
  * name, count; and for those with `presence` "topic_joined" or "topic_left", name, pid and info of
@@ -57,7 +57,13 @@ typedef struct ph_topics {
   uint64_t sessions;                         /* see ph__peer.asked */
   bool may_be_cut_off; /* a lost node may have gone on publishing, and none has come since */
 
+  /* gaps.c */
+  bool has_published;     /* as a node, a message that was not kept for the nodes yet to come */
+  ph_list absent;         /* nodes that were lost, and may be running */
+  uint64_t suspect_until; /* a node that is met before then may come from behind a partition, ns */
+
   /* early.c */
+  bool is_joining;  /* all messages are kept, for the nodes that this one is about to meet */
   size_t newcomers; /* nodes that have yet to say who subscribes there */
   ph_list early;    /* messages for them */
   size_t early_count, early_bytes;
@@ -130,7 +136,11 @@ typedef struct ph_subscribers {
 bool ph_subscribers_next(ph_topics *ts, const char *name, size_t n, ph_subscribers *it);
 
 /* The cluster's events. */
-void ph_topics_up(ph_topics *ts, ph_nodeent *node); /* or its link was made again */
+void ph_topics_named(ph_topics *ts);            /* this node has started */
+void ph_topics_joining(ph_topics *ts, bool on); /* it looks for the nodes of its `join` list */
+bool ph_topics_have_early(const ph_topics *ts); /* True while messages wait for other nodes. */
+void ph_topics_forget(ph_topics *ts, const char *name, size_t n); /* that node will not return */
+void ph_topics_up(ph_topics *ts, ph_nodeent *node);               /* or its link was made again */
 /* has_ended: its address refuses connections. */
 void ph_topics_down(ph_topics *ts, const ph_nodeent *node, bool graceful, bool has_ended);
 void ph_topics_room(ph_topics *ts,

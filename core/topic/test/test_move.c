@@ -3,17 +3,18 @@
 #include "proc/test/rig.h"
 #include "topic/move.h"
 
-/* The subscriber begins on SOURCE. LATE and LATER are not connected at first. */
+/* The subscriber begins on SOURCE. LATE and LATER have just started, and join the hosts. */
 enum { SOURCE, TARGET, THIRD, LATE, LATER, NODES, HOSTS = LATE };
 enum { INSTANCES = 20, STEPS = 300, SEEDS = 5000 };
 
 typedef struct stream { /* of one publisher */
   uint64_t published, received;
-  uint64_t first_owed; /* the first message since the publisher has seen all hosts; 0: none */
   uint64_t unchecked;  /* messages up to this one are not checked: see take_over */
-  bool has_notice;     /* since the last message */
-  bool has_left;       /* or has crashed */
-  bool has_crashed;    /* its last messages may be lost without a notice */
+  uint64_t repeatable; /* messages up to this one may arrive twice: see note_early_loss */
+  bool was_lost_early;
+  bool has_notice;  /* since the last message */
+  bool has_left;    /* or has crashed */
+  bool has_crashed; /* its last messages may be lost without a notice */
 } stream;
 
 typedef struct world {
@@ -46,6 +47,16 @@ static long suspend_failures(world *w) {
 
 /* ---- The network */
 
+static bool sees_all_hosts(const world *w, int node) {
+  for (int host = 0; host < HOSTS; host++)
+    if (host != node && !w->r.links[node][host] && !w->from[host].has_left) return false;
+  return true;
+}
+
+static void end_joining(world *w, int node) {
+  if (w->topics[node].is_joining) ph_topics_joining(&w->topics[node], false);
+}
+
 static void see(world *w, int node, int other) {
   if (node == other || w->r.links[node][other]) return;
   if (w->from[node].has_left || w->from[other].has_left || w->is_cut[other][node]) return;
@@ -56,6 +67,7 @@ static void see(world *w, int node, int other) {
   w->has_seen[node][other] = true;
   peer_of(w, node, other)->features = 1;
   ph_topics_up(&w->topics[node], peer_of(w, node, other));
+  if (sees_all_hosts(w, node)) end_joining(w, node);
   if (node > other) te_fail_in(&w->r.t, fail_in);
 }
 
@@ -176,9 +188,10 @@ static void pass_time(world *w, int ms) {
 
 /* ---- Publishers and the subscriber */
 
-static bool sees_all_hosts(const world *w, int node) {
+/* True once the node and each host have seen each other. */
+static bool has_met_all_hosts(const world *w, int node) {
   for (int host = 0; host < HOSTS; host++)
-    if (host != node && !w->r.links[node][host] && !w->from[host].has_left) return false;
+    if (host != node && !(w->has_seen[node][host] && w->has_seen[host][node])) return false;
   return true;
 }
 
@@ -187,14 +200,14 @@ static void publish(world *w, int node) {
   if (s->has_left) return;
   uint64_t number = ++s->published * NODES + (uint64_t)node;
   uint8_t value[] = {0xcd, (uint8_t)(number >> 8), (uint8_t)number};
-  if (!s->first_owed && sees_all_hosts(w, node)) s->first_owed = s->published;
+  if (s->was_lost_early && !has_met_all_hosts(w, node)) s->repeatable = s->published;
   ph_publish(&w->topics[node], "t", 1, value, sizeof value);
 }
 
 static void check_no_gap(const world *w, int node, uint64_t next) {
   const stream *s = &w->from[node];
-  uint64_t expected = s->received ? s->received + 1 : s->first_owed;
-  if (expected && next > expected && !s->has_notice)
+  uint64_t expected = s->received + 1;
+  if (next > expected && !s->has_notice)
     fail_msg("seed %d: message %d of node %d is lost", (int)w->seed, (int)expected, node);
 }
 
@@ -208,7 +221,7 @@ static void receive(world *w, const ph__parsed *event) {
   int node = number % NODES;
   uint64_t serial = (uint64_t)(number / NODES);
   stream *s = &w->from[node];
-  if (serial <= s->unchecked) return;
+  if (serial <= s->unchecked || (serial <= s->received && serial <= s->repeatable)) return;
   if (serial <= s->received)
     fail_msg("seed %d: message %d of node %d follows %d", (int)w->seed, (int)serial, node,
              (int)s->received);
@@ -285,6 +298,7 @@ static world *world_new(uint64_t seed) {
   ph_buf_init(&w->state, &w->r.t.env);
   for (int i = 0; i < NODES; i++) assert_int_equal(ph_topics_init(&w->topics[i], sys_of(w, i)), 0);
   for (int i = 0; i < HOSTS; i++) join(w, i, (i + 1) % HOSTS);
+  for (int i = HOSTS; i < NODES; i++) ph_topics_joining(&w->topics[i], true);
   start_instance(w, SOURCE);
   drain(w);
   return w;
@@ -608,7 +622,7 @@ static bool are_joined(const world *w, int a, int b) {
   return w->r.links[a][b] && w->r.links[b][a];
 }
 
-/* A node that leaves before it knows the subscribers loses its messages, also without a move. */
+/* A leaving node waits until it has sent the messages that it has kept. */
 static bool may_leave(const world *w, int node) {
   for (int host = 0; host < HOSTS; host++)
     if (!are_joined(w, node, host)) return false;
@@ -633,16 +647,18 @@ static void advance_move(world *w) {
     hand_over(w, to);
 }
 
-/* True once the node and each host have seen each other. The manual excludes the loss of a node
- * that the subscriber's next host has never seen. */
-static bool has_met_all_hosts(world *w, int node) {
-  for (int host = 0; host < HOSTS; host++)
-    if (host != node && !(w->has_seen[node][host] && w->has_seen[host][node])) return false;
-  return true;
+/* The manual lets a message arrive again if its node loses the old host while it is still
+ * connecting to the new one. A loss without a notice is a failure all the same. */
+static void note_early_loss(world *w, int node) {
+  if (has_met_all_hosts(w, node)) return;
+  w->from[node].was_lost_early = true;
+  w->from[node].repeatable = w->from[node].published;
 }
 
 static void lose_node(world *w, int a, int b) {
-  if (!are_joined(w, a, b) || !has_met_all_hosts(w, a) || !has_met_all_hosts(w, b)) return;
+  if (!are_joined(w, a, b)) return;
+  note_early_loss(w, a);
+  note_early_loss(w, b);
   if (any(w, 4) > 0)
     cut(w, a, b);
   else if (a != w->host)
@@ -656,6 +672,7 @@ static void disturb(world *w, int a, int b, unsigned faults) {
   do chosen = 1u << any(w, 5);
   while (!(chosen & faults));
   if (faults != LEAVES && any(w, 4) == 0) {
+    end_joining(w, a); /* its join_wait is over */
     join_all(w);
     pass_time(w, any(w, 20) ? any(w, 2500) : 40000);
   } else if (chosen == LEAVES) {
