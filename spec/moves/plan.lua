@@ -12,9 +12,10 @@ plans.FEATURES = {
   durable = 0.4, static = 0.25, traps = 0.6, slow_callbacks = 0.35, slow_terminate = 0.3, start_waits = 0.25,
   converts = 0.5, init_timer = 0.6, ticks = 0.5, timers = 0.6, init_topic = 0.3, later_topics = 0.3, info = 0.3,
   defers = 0.25, stays = 0.2, announces = 0.3, asks_own_hub = 0.2, asks_other_hub = 0.1,
+  start_retries = 0.1,
 
   overlap = 0.5, short_timeout = 0.2, slow_start = 0.2, very_slow_start = 0.03, failing_start = 0.1,
-  failing_handover = 0.1, stops = 0.12, restarts = 0.12,
+  failing_handover = 0.1, hanging_start = 0.03, stops = 0.12, restarts = 0.12,
 }
 
 function plans.can_skip(name) return plans.FEATURES[name] ~= nil or steps[name] ~= nil end
@@ -56,6 +57,7 @@ local function draw_child(id)
     work_ms = maybe("slow_callbacks", 20, 400, 400, 4000),
     terminate_ms = maybe("slow_terminate", 30, 700, 2500),
     start_waits_ms = maybe("start_waits", 1, 50),
+    start_retries = maybe "start_retries", -- for over a second, while its server has no state
     converts = maybe "converts", -- it has the handover callbacks
     first_ms = maybe("init_timer", 0, 900, 2500),
     tick_ms = maybe("ticks", 70, 300, 1300),
@@ -88,6 +90,7 @@ local function draw_step(plan, number)
   local stop, restart = maybe("stops", "stop"), maybe("restarts", "restart")
   local slow, very_slow = maybe("slow_start", 100, 1500), maybe("very_slow_start", 12000)
   local failing_start = maybe("failing_start", "start")
+  local hanging_start = maybe("hanging_start", "hang")
   local failing_handover = maybe("failing_handover", "prepare", "alter", "slow_alter")
   return {
     name = not skipped[name] and name,
@@ -97,7 +100,8 @@ local function draw_step(plan, number)
     change = draw.pick("static_specs", "static_specs", "migration", "distribution", "replication"),
     gap_ms = maybe("overlap", 0, 1, 3, 10, 40, 150, 700), -- the next step begins then, instead of waiting
     timeout = maybe("short_timeout", 10, 300),
-    trouble = failing_start or failing_handover or very_slow or slow, -- of the target; a number: the ms of a start
+    -- Of the target. A number is the time of a start in ms.
+    trouble = hanging_start or failing_start or failing_handover or very_slow or slow,
     meddling = stop or restart,
     meddling_ms = math.random(0, 8) * (plan.latency + 0.2),
     jobs = draw_jobs(plan, number, stop or restart),

@@ -6,7 +6,6 @@ local phub = require "phub"
 local process = phub.process
 
 local IDLE_PAUSE_MS = 400
-local DISCOVERY_MS = 500 -- a node that has just started does not know the subscribers yet
 
 local clients = { hurry_until = 0 }
 
@@ -55,7 +54,6 @@ end
 
 local function publish(topic)
   local entry = here.note { kind = "published", topic = topic, count = 0 }
-  process.sleep(DISCOVERY_MS)
   while not clients.is_stopped and not here.is_leaving do
     entry.count = entry.count + 1
     phub.topic.publish(topic, { publisher = here.name, serial = entry.count })

@@ -122,9 +122,11 @@ local function start(id)
   local child = here.plan.children[id]
   local trouble = not child.is_service and here.trouble()
   if trouble == "start" then return nil, "trouble" end
+  if trouble == "hang" then process.sleep(math.huge) end
   if type(trouble) == "number" then process.sleep(trouble) end
   local pid, err = gen_server.start_link(child.converts and converting or server, id)
   if child.start_waits_ms then process.sleep(child.start_waits_ms) end
+  for _ = 1, child.start_retries and 6 or 0 do process.sleep(200) end
   return pid, err
 end
 

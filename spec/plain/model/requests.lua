@@ -5,6 +5,7 @@ local sorted_keys = require "phub.internal.sorted_keys"
 local chance, one, pick = draw.chance, draw.one, draw.pick
 
 local QUIET_MS = 5000 -- for a request that nobody awaits, or for the moves after an undrain
+local DEFERRED_MS = 400 -- less than any max_defer_time of a plan
 
 ---@class plain.step
 ---@field node phub.testing.node  makes the request
@@ -312,6 +313,30 @@ local function unpin(model, step)
   if model.children[id] then let_move(step, id, model.children[id]) end
 end
 
+local function restarts_jobs_by_default(hub)
+  local migration = hub.strategies.migration
+  local is_builtin = migration.name == "cold_swap" or migration.name == "hot_swap"
+  return is_builtin and hub.factor == 1 and not migration.options.handover
+end
+
+--- Undrains the node while temporary children run on the others, which that move for balance must not restart.
+local function undrain_beside_jobs(model, node)
+  local ids, specs = {}, {}
+  for i = 1, 6 do
+    ids[i] = "temporary" .. i
+    specs[i] = model:new_spec(ids[i])
+    specs[i].restart = "temporary"
+  end
+  local outcome = model:request(node, "phub.start_children", specs, { awaitable = true })
+  model.expect("the start of jobs", "ok", outcome.value.status)
+  model.cluster:sleep(DEFERRED_MS)
+  local before = model.ask(node, "look_up", model.hub.id, ids)
+  model:request(node, "phub.undrain")
+  model.cluster:sleep(DEFERRED_MS)
+  model.expect("the jobs after an undrain", before, model.ask(node, "look_up", model.hub.id, ids))
+  model:request(node, "phub.stop_children", ids, { awaitable = true })
+end
+
 local function drain(model, step)
   step.node = model:node_named(one(model.members))
   local outcome = model:request(step.node, "phub.drain")
@@ -323,6 +348,7 @@ local function drain(model, step)
   model.drained = step.node.name
   for id, child in pairs(model.children) do let_move(step, id, child) end
   function step.finish()
+    if restarts_jobs_by_default(model.hub) then undrain_beside_jobs(model, step.node) end
     model:request(step.node, "phub.undrain")
     model.factor = factor
     model.drained = nil
