@@ -24,6 +24,8 @@ typedef struct ph_join {
   ph_join_target *targets; /* the join list; the other fields belong to the wait */
   bool waits;              /* hubs hold back */
   ph_timer timer;
+  ph_timer
+      keeping; /* armed while published messages are kept for the targets; may outlast the wait */
   ph_join_entry *entries;
   size_t count, cap;
   size_t selves;    /* of these, those that lead to this node */
@@ -40,7 +42,8 @@ void ph_join_forget_targets(ph_join *j);
 int ph_join_add(ph_join *j, const char *target, uint64_t wait_ms) PH_MUST_CHECK;
 /* an event of the cluster machine, before the node gets it */
 void ph_join_event(ph_join *j, const ph_record *e, const uint8_t *p);
-void ph_join_over(ph_join *j);   /* hubs hold back no longer */
+void ph_join_over(ph_join *j); /* hubs hold back no longer */
+void ph_join_stop_keeping(ph_join *j);
 void ph_join_deinit(ph_join *j); /* after the node: tells nobody */
 
 #endif

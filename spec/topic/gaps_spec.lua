@@ -39,3 +39,25 @@ describe("a subscriber whose node keeps another node in view", function()
     assert.same({}, cluster[1]:run(heard))
   end)
 end)
+
+describe("a message that a node publishes as it starts", function()
+  local function restart(during_start)
+    local cluster <close> = testing.cluster { nodes = 3, time = 0, setup = function()
+      if os.time() < 10 then return end
+      phub.topic.publish("room", "early")
+      if during_start then during_start() end
+    end }
+    cluster[1]:run(subscribe)
+    cluster:sleep(20000)
+    for i = 2, 3 do cluster[i]:stop() end
+    for i = 2, 3 do cluster[i]:start() end
+    cluster:sleep(10000)
+    return cluster[1]:run(heard)
+  end
+
+  it("arrives, also if another node starts with it", function() assert.same({ "topic", "topic" }, restart()) end)
+
+  it("arrives if the node leaves at once", function()
+    assert.same({ "topic", "topic" }, restart(function() assert(phub.node.stop()) end))
+  end)
+end)
