@@ -23,6 +23,7 @@ local function setup(options)
     state.n = state.n + by
     return state.n
   end
+  server.handle_cast = function(state, by) state.n = state.n + by end
   package.loaded.server = server
   assert(phub.start_link { hub_id = "h", max_concurrent_starts = options.max_concurrent_starts })
 end
@@ -33,7 +34,9 @@ local function new_cluster(options)
   local cluster = testing.cluster { nodes = nodes, timeout = 3000000, setup = function() setup(options) end }
   cluster[1]:run(function()
     for i = 1, options.children or 1 do
-      assert(phub.call("h", { id = "c" .. i, start = { "server", "start" }, durable = options.durable }, 5))
+      local spec = { id = "c" .. i, start = { "server", "start" }, durable = options.durable }
+      spec.shutdown = options.shutdown
+      assert(phub.call("h", spec, 5))
       assert(phub.migrate_child("h", "c" .. i, phub.node.self()))
     end
     package.loaded.server.starts = 0
@@ -83,6 +86,15 @@ describe("a start that hangs on the new node", function()
     cluster[1]:run(drain, 1000)
     cluster:sleep(65000)
     assert.equal(8, cluster[1]:run(starts))
+  end)
+
+  it("does not use up the time of that node's leave, whose accepted casts arrive", function()
+    local cluster <close> = new_cluster { durable = true, shutdown = "infinity" }
+    cluster[2]:run(delay_starts, math.huge)
+    cluster[1]:run(drain, 1000)
+    cluster[2]:run(function() assert(phub.cast("h", "c1", 2)) end)
+    cluster[2]:stop()
+    assert.equal(7, cluster[1]:run(function() return phub.call("h", "c1", 0) end))
   end)
 
   it("lets a third node try after the loss of the first", function()
