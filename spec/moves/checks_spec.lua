@@ -44,6 +44,7 @@ local FAULTS = {
   ["interrupted"] = function(h)
     h.cut = { kind = "callback", at = 12, instance = "old", version = 1, writer = "old", message = {} }
   end,
+  ["start-hangs"] = function(h) h.hang = { kind = "hang", at = 35, ended = 130035 } end,
   ["message-twice"] = function(h) h.topic.message = message(1) end,
   ["message-order"] = function(h) h.cast.message.number = 3 end,
   ["message-lost"] = function(h) h.cast.message = {} end,

@@ -2,7 +2,7 @@
 local History = {}
 History.__index = History
 
-local OWN_KINDS = { "init", "callback", "terminate", "sent", "stop", "restart", "migrate", "placed", "final" }
+local OWN_KINDS = { "init", "callback", "terminate", "sent", "stop", "restart", "migrate", "placed", "final", "hang" }
 local NODE_KINDS = { "leave", "drain", "undrain", "roll", "published" }
 
 --- The first entry that passes the test.

@@ -9,7 +9,16 @@ local topics = require "spec.moves.checks.topics"
 
 local checks = {}
 
+--- A start that hangs on a new node is abandoned, unless a leave may have left no other node.
+local function check_hangs(history)
+  for _, hang in ipairs(history.hang) do
+    local may_be_alone = History.find(history.leave, function(leave) return leave.at < (hang.ended or 0) end)
+    if hang.ended and not may_be_alone then history.fail("start-hangs", hang, "its start is never abandoned") end
+  end
+end
+
 local function judge_child(history)
+  check_hangs(history)
   requests.check_child(history)
   local was_reset = history.child.turns_durable or (history.restart[1] and not history.child.durable)
   if was_reset or not lineage.check(history) then return end -- the other rules presume one lineage

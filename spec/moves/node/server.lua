@@ -4,6 +4,8 @@ local phub = require "phub"
 
 local gen_server, process = phub.gen_server, phub.process
 
+local HANG_MS = 130000
+
 local function instance() return tostring(process.self()):match "(%d+)>" .. "@" .. here.name end
 
 local function note(kind, state, message)
@@ -118,11 +120,22 @@ function converting.alter_handover_state(_, handed)
   return handed.wrapped
 end
 
+local has_started = {} -- on this node, by id
+
+--- Takes longer than the limit of a start, but ends where there is none.
+local function hang(id)
+  local entry = here.note { kind = "hang", child = id }
+  process.sleep(HANG_MS)
+  entry.ended = process.now()
+end
+
 local function start(id)
   local child = here.plan.children[id]
   local trouble = not child.is_service and here.trouble()
   if trouble == "start" then return nil, "trouble" end
-  if trouble == "hang" then process.sleep(math.huge) end
+  local is_new_here = not has_started[id]
+  has_started[id] = true
+  if trouble == "hang" and is_new_here then hang(id) end
   if type(trouble) == "number" then process.sleep(trouble) end
   local pid, err = gen_server.start_link(child.converts and converting or server, id)
   if child.start_waits_ms then process.sleep(child.start_waits_ms) end
