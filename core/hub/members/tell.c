@@ -171,6 +171,7 @@ int ph__own_pass(ph_child *c) {
   ph_fact *f = ph__pass_find(c->row, &h->self);
   f->ran = c->ran;
   ph__pass_of(f)->restore_failed = c->extra->restore_failed;
+  ph__pass_of(f)->has_hung = c->extra->has_hung;
   ph_bytes_unref(h->env, ph__pass_of(f)->reason);
   ph__pass_of(f)->reason = ph_bytes_ref(c->extra->reason);
   tell_pass(h, f);

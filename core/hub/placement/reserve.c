@@ -40,7 +40,7 @@ size_t ph__reserve_append(ph_hub *h, const ph_row *r, size_t n) {
 /* A child is down for as long as its start hangs, so the clock alone does not repeat that. */
 static bool is_retried(const ph_hub *h, const ph_fact *own_pass) {
   if (!own_pass->serial || h->placement.reserve.size == 0) return false;
-  if (ph__count_hangs(h, own_pass->row) > 0) return false;
+  if (ph__pass_of(own_pass)->has_hung) return false;
   if (!ph__takes_children(h, &h->self)) return false;
   for (const ph_fact *f = own_pass->row->facts; f; f = f->next)
     if (ph__has_run(f) && ph__is_drained_by_user(f->owner)) return true;
