@@ -21,6 +21,7 @@ local START = [[
     phub.gen_server.timer("later", 3600000 + state.n)
     return state.n
   end
+  function counter.handle_info() end
   package.loaded.counter = counter
   function add(id, size)
     return assert(phub.call("h", { id = id, start = { "counter", "start" }, durable = true }, size or false, 60000))

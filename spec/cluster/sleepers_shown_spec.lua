@@ -22,6 +22,7 @@ local BOOT = [[
     state.euros = state.euros + euros
     return state.euros
   end
+  function wallet.handle_info() end
   assert(phub.start_link { hub_id = "h", storage = ... }) ]]
 
 describe("children that sleep", function()

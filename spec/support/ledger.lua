@@ -24,6 +24,8 @@ function ledger.handle_call(state, request)
   return found
 end
 
+function ledger.handle_info() end
+
 local journal, journal_name
 local calls, clients, stopping = 0, 0, false
 
