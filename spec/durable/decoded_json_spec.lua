@@ -38,6 +38,19 @@ it("an empty object stays one between dkjson and phub.json, in messages and in s
   assert.equal(TEXT, require "dkjson".encode((phub.json.decode(TEXT))))
 end)
 
+it("a keyed call with an empty object repeats one in which 0.9.0 has taken it for a list", function()
+  local cluster <close> = testing.cluster { nodes = 1, setup = setup }
+  cluster[1]:run(function()
+    local spec = { id = "a", start = { "note", "start" }, durable = true }
+    local function keyed(message) return phub.call("notes", spec, message, { key = "k" }) end
+    local decode = require "dkjson".decode
+    assert(keyed { text = "[1]", options = { {} } })
+    assert(phub.call("notes", spec, { text = "[2]" }))
+    assert(assert(keyed((decode '{"text": "[1]", "options": [{}]}')))[1] == 1)
+    assert(select(2, keyed((decode '{"text": "[3]", "options": [{}]}'))).code == "key_reused")
+  end)
+end)
+
 describe("an empty object in a task", function()
   local BODY = [[
     local dkjson, json = require "dkjson", require "phub.json"

@@ -92,6 +92,26 @@ function values.old_digest(packed)
   return repacked and values.digest(repacked) or nil
 end
 
+-- Returns true if it has changed something.
+local function unmark_empty_objects(value)
+  if type(value) ~= "table" then return false end
+  if getmetatable(value) == core.json_decoded and core.unordered_next(value) == nil then
+    setmetatable(value, nil)
+    return true
+  end
+  local has_changed = false
+  for _, field in core.unordered_next, value do has_changed = unmark_empty_objects(field) or has_changed end
+  return has_changed
+end
+
+--- The message as 0.9.0 has packed it, if its empty objects come from dkjson: that release took them for lists.
+---@param packed string
+---@return string?  nil if it has no such object
+function values.with_empty_lists(packed)
+  local value = core.once_unpack(packed)
+  return unmark_empty_objects(value) and core.once_pack(value, "message") or nil
+end
+
 ---@param code string
 ---@param message string
 ---@param reason? any
