@@ -29,6 +29,8 @@ local LOOPS = {
   ["a repeat"] = "repeat step(n) n = n - 1 until n == 0",
   ["a goto"] = "::again:: step(n) n = n - 1 if n > 0 then goto again end",
   ["a tail recursion"] = "local function go(i) if i > 0 then step(i) return go(i - 1) end end go(n)",
+  ["a cycle of tail calls"] = "local a local function b(i) return a(i - 1) end " ..
+    "function a(i) if i > 0 then step(i) return b(i) end end a(n)",
   ["a tree recursion"] = "local function go(i) if i == 1 then step(i) else go(i // 2) go(i - i // 2) end end go(n)",
 }
 
@@ -66,7 +68,9 @@ describe("preemption loses no row", function()
   for name, step in pairs(STEPS) do
     it("of " .. name, function() check(step, LOOPS["a numeric for"]) end)
   end
-  it("of a tail call", function() check("rows[#rows + 1] = forward(i)", LOOPS["a while"]) end)
+  for _, name in ipairs { "a while", "a tail recursion", "a tree recursion", "a cycle of tail calls" } do
+    it("of a tail call in " .. name, function() check("rows[#rows + 1] = forward(i)", LOOPS[name]) end)
+  end
   for name, loop in pairs(LOOPS) do
     it("in " .. name, function() check(STEPS["a call on several lines"], loop) end)
   end

@@ -674,6 +674,7 @@ static const luaL_Reg functions[] = {
     {"own", core_own}, {"never_preempt", core_never_preempt}, {NULL, NULL}};
 
 void lph_open_preempt(lph_ctx *ctx, lua_State *L) {
+  lph_check_call_info(L);
   lph_setfuncs(ctx, L, functions);
   lph_setfuncs(ctx, L, lph_sampler_functions);
   lph_open_userhook(ctx, L);

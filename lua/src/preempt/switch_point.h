@@ -9,6 +9,8 @@
 
 #include "context/context.h"
 
+/* Raises an error unless this interpreter keeps the program counter where the search reads it. */
+void lph_check_call_info(lua_State *L);
 /* The task of v begins to look for a switch point. */
 void lph_search_begin(lph_ctx *ctx, lph_level *v);
 /* Instructions of v may have run unseen. */
