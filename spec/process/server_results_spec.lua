@@ -19,6 +19,8 @@ local function setup(kind)
     only_number = function() return 7 end,
     published = function() return phub.topic.publish("news", 1) end,
     tag = function() return "noreply", { n = 3 } end,
+    noreply = function() return gen_server.noreply, { n = 3 } end,
+    counted_ok = function() return ("o k"):gsub(" ", "") end,
   }
   local box = {}
   function box.start(state) return gen_server.start_link(box, state) end
@@ -85,12 +87,18 @@ for _, kind in ipairs { "plain", "durable", "exactly_once" } do
     it("takes any new state if it has begun with another value", function()
       assert.same({ state = "no funds" }, seen("call", "reason", 0))
       assert.equal(7, seen("cast", "only_number", 0).state)
+      assert.equal("ok", seen("cast", "counted_ok", "o k").state)
       assert.same({ err = { code = "refused", reason = "closed" }, state = 0 }, seen("call", "late_refusal", 0))
       assert.same({ state = { n = 2 } }, seen("call", "table", 0))
       assert.equal("busy", cluster[1]:run(function()
         phub.cast("h", "calltablenumber", "only_word")
         return phub.call("h", "calltablenumber", "get")
       end))
+    end)
+
+    it("fails a cast that returns gen_server.noreply before a state", function()
+      seen("cast", "noreply", SAME)
+      assert.matches('handle_cast has returned the tag "noreply" before its state', log())
     end)
 
     it("fails a callback whose results are certainly a mistake", function()
@@ -106,3 +114,35 @@ for _, kind in ipairs { "plain", "durable", "exactly_once" } do
     end)
   end)
 end
+
+describe("alter_handover_state", function()
+  -- Returns the state of a durable child that has restarted, and the log.
+  local function restored(saved, alter)
+    local cluster <close> = testing.cluster { nodes = 1 }
+    local state = cluster[1]:run(function()
+      local box = { init = function() return {} end, alter_handover_state = assert(load(alter)) }
+      function box.start() return phub.gen_server.start_link(box) end
+      function box.prepare_handover_state() return saved end
+      function box.handle_call(own, fails) return assert(not fails) and own end
+      package.loaded.box = box
+      assert(phub.start_link { hub_id = "h", storage = "postgresql://simulated/db" })
+      local spec = { id = "a", start = { "box", "start" }, durable = true }
+      assert(phub.call("h", spec, false))
+      assert(not phub.call("h", spec, true))
+      return assert(phub.call("h", spec, false))
+    end)
+    return state, tostring(cluster:log())
+  end
+
+  it("replaces a table only by a table", function()
+    local ALTER = "local state, saved = ... state.saved = saved return "
+    assert.same({ saved = { 1 } }, (restored({ 1 }, ALTER .. "require 'phub'.topic.subscribe 'news'")))
+    local state, log = restored(5, ALTER .. "'done'")
+    assert.same({ saved = 5 }, state)
+    assert.matches("alter_handover_state has returned a string in the place of a new state", log)
+  end)
+
+  it("may pass on a saved state that is no table", function()
+    assert.equal("closed", (restored("closed", "return (select(2, ...))")))
+  end)
+end)

@@ -1,4 +1,4 @@
--- What unusual results of handle_call, handle_cast and handle_info mean. lua/src/process/server.c and phub.once ask here.
+-- What unusual results of callbacks that may return a new state mean. lua/src/process/server.c and phub.once ask here.
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 local refusal = require "phub.internal.refusal"
@@ -42,6 +42,15 @@ local function new_state(module, callback, keeps_table, is_saved, state)
   return state
 end
 
+---@param first any
+---@param second any
+---@return string?  nil if the first result may be a value
+local function tag_of(first, second)
+  if first == "noreply" or rawequal(first, core.noreply) then return "noreply" end
+  local may_be_count = math.type(second) == "integer" -- as from `return text:gsub(...)`
+  if first == "ok" and not may_be_count then return "ok" end
+end
+
 --- The refusal that `return nil, second, details` from handle_call stands for.
 ---@param keeps_table boolean
 ---@param second any  not nil
@@ -54,7 +63,7 @@ end
 
 --- Raises if the results fail the callback.
 ---@param module table
----@param callback "handle_call"|"handle_cast"|"handle_info"
+---@param callback "handle_call"|"handle_cast"|"handle_info"|"alter_handover_state"
 ---@param keeps_table boolean  `init` has returned a table, and the state is one
 ---@param is_saved boolean  the server is a durable child
 ---@param first any
@@ -64,8 +73,8 @@ end
 ---@return any second  the new state of handle_call
 function server_results.interpret(module, callback, keeps_table, is_saved, first, second, details)
   if callback ~= "handle_call" then
-    local is_tag = first == "noreply" or first == "ok"
-    if is_tag and second ~= nil then fail(module, callback, TAG, first) end
+    local tag = second ~= nil and tag_of(first, second)
+    if tag then fail(module, callback, TAG, tag) end
     return new_state(module, callback, keeps_table, is_saved, first)
   end
   local refused = first == nil and server_results.late_refusal(keeps_table, second, details)

@@ -16,7 +16,7 @@ static bool is_ordinary(lua_State *L, const lph_task *t, int idx, int state) {
     int kind = lph_table_kind(t->ctx, L, idx);
     return kind < 0 ? !lph_is_refusal(L, idx) : kind != LPH_KIND_ERROR;
   }
-  bool may_be_tag = idx == state + 1 && lua_type(L, idx) == LUA_TSTRING && !lua_isnil(L, idx + 1);
+  bool may_be_tag = idx == state + 1 && !lua_isnil(L, idx + 1);
   return !may_be_tag && !keeps_table(L, t, state);
 }
 

@@ -185,13 +185,23 @@ static void save(lua_State *L, lph_task *t, int idx) {
   fail(L, t, "a durable child cannot save its state", path);
 }
 
-/* True if handle_call, handle_cast or handle_info has returned another value than the state in the
- * place of a new one. */
+/* True if the value at idx is the work of the module's alter_handover_state. One that it may only
+ * have passed on is a saved state, which must not be ignored even if it is no table. */
+static bool is_altered(lua_State *L, const lph_task *t, int idx) {
+  if (!lua_istable(L, idx) && lua_type(L, idx) == t->given_type) return false;
+  bool has_callback = lph_get_callback(L, AT_MODULE, "alter_handover_state");
+  lua_pop(L, 1);
+  return has_callback;
+}
+
+/* True if a callback of the module has returned another value than the state in the place of a new
+ * one. */
 static bool has_new_state(lua_State *L, const lph_task *t) {
   const ph_msg *m = t->request;
   int at = m->cls == PH_C_CALL ? AT_STATE + 2 : AT_STATE + 1;
   if (t->dispatched || lua_isnil(L, at) || lua_rawequal(L, at, AT_STATE)) return false;
-  return m->cls != PH_C_SAVE && m->cls != PH_C_CAPTURE && !ph_msg_hands_over(m);
+  if (m->cls == PH_C_SAVE || m->cls == PH_C_CAPTURE) return false;
+  return !ph_msg_hands_over(m) || is_altered(L, t, at);
 }
 
 /* The string at idx if it is a tag that OTP's callbacks return, and this one may have meant so. */
@@ -232,23 +242,24 @@ static void check_for_tag(lua_State *L, const lph_task *t, int type) {
 }
 
 /* Those of handle_call, handle_cast and handle_info. */
-static void take_own_results(lua_State *L, lph_task *t) {
+static void take_own_results(lua_State *L, lph_task *t, bool has_state) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
+  if (t->request->cls != PH_C_CALL && !has_state) return;
   int type = lua_type(L, first);
   if (type == LUA_TSTRING || type == LUA_TTABLE) check_for_tag(L, t, type);
   if (t->request->cls != PH_C_CALL) {
-    if (type != LUA_TNIL) take_state(L, t, first);
+    take_state(L, t, first);
   } else if (type == LUA_TTABLE && is_stopping(t->ctx, L, first)) {
     take_stopping(L, t, first, true);
   } else {
     bool is_noreply = type == LUA_TLIGHTUSERDATA && lua_touserdata(L, first) == &lph_noreply_key;
     if (!is_noreply) send_reply(L, t, first);
-    take_state(L, t, second);
+    if (has_state) take_state(L, t, second);
   }
 }
 
-/* at least two results after AT_STATE */
-static void take_results(lua_State *L, lph_task *t) {
+/* At least two results follow AT_STATE. has_state: what has_new_state has returned for them. */
+static void take_results(lua_State *L, lph_task *t, bool has_state) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
   if (t->dispatched) {
     take_state(L, t, first);
@@ -268,7 +279,7 @@ static void take_results(lua_State *L, lph_task *t) {
       if (t->proc->p->saves) ph_hub_merged(t->proc->p);
     }
   } else {
-    take_own_results(L, t);
+    take_own_results(L, t, has_state);
   }
 }
 
@@ -387,7 +398,8 @@ static void check_failed_state(lua_State *L, const lph_task *t) {
 /* true: the next message; false: the turn is over (then *out is what the body returns) */
 static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   lph_proc *lp = t->proc;
-  if (!failed(status) && has_new_state(L, t))
+  bool has_state = !failed(status) && has_new_state(L, t);
+  if (has_state)
     status = lph_interpret_results(L, t, callback_of(lp, t->request), AT_MSGH, AT_MODULE, AT_STATE);
   bool changes = lp->p->saves && !failed(status) && t->request->cls != PH_C_SAVE && !t->dispatched;
   if (failed(status)) lp->unsaved = true;
@@ -406,7 +418,7 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
     check_failed_state(L, t);
     t->stop = reason_of_failure(L, t, status);
   } else {
-    take_results(L, t);
+    take_results(L, t, has_state);
   }
   /* An instance that refuses the saved state must not replace it with the state from `init`. */
   if (t->stop && t->request->ref && ph_msg_hands_over(t->request)) changes = false;
@@ -530,7 +542,10 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     lua_pop(L, 2);
     return -1;
   }
-  if (ph_msg_hands_over(m)) lph_take_sharing(L, t->proc, m);
+  if (ph_msg_hands_over(m)) {
+    lph_take_sharing(L, t->proc, m);
+    t->given_type = (int8_t)lua_type(L, -1);
+  }
   if (request && m->by_id && lph_is_envelope(ctx, L, -1) && !lph_take_state_request(ctx, L))
     return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
   if (m->cls != PH_C_CALL) return 2;
