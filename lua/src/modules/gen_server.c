@@ -234,28 +234,33 @@ static bool is_own(const lph_ctx *ctx, const lph_dest *to) {
 }
 
 /* stack: dest, message, timeout, [due] */
-static int call(lua_State *L, lph_ctx *ctx, uint64_t since, uint64_t due) {
-  lph_dest to;
+static int call_to(lua_State *L, lph_ctx *ctx, const lph_dest *to, uint64_t since, uint64_t due) {
   int rc;
   char path[LPH_PATH];
-  lph_check_dest(ctx, L, 1, &to);
-  if (to.err) return lph_error(L, to.err, NULL);
+  if (to->err) return lph_error(L, to->err, NULL);
   lph_task *t = lph_wait_begin(L, ctx);
-  if (lph_waits_itself(t) && is_own(ctx, &to)) return lph_calling_self(L);
+  if (lph_waits_itself(t) && is_own(ctx, to)) return lph_calling_self(L);
   memcpy(path, "message", sizeof "message");
-  ph_msg *m = lph_weighed_msg(ctx, L, 2, PH_C_CALL, to.remote, path, &rc);
+  ph_msg *m = lph_weighed_msg(ctx, L, 2, PH_C_CALL, to->remote, path, &rc);
   if (!m) return lph_error(L, rc, "%s", path);
-  ph_pid from = lph_call_sender(t, to.remote, due);
-  if (to.name)
-    rc = ph_call_named(ctx->sys, from, to.name, to.len, to.node, m, &t->w, due);
+  ph_pid from = lph_call_sender(t, to->remote, due);
+  if (to->name)
+    rc = ph_call_named(ctx->sys, from, to->name, to->len, to->node, m, &t->w, due);
   else
-    rc = ph_call(ctx->sys, from, to.pid, m, &t->w, due);
-  t->call = (lph_call){.active = true, .since = since, .name = to.name};
+    rc = ph_call(ctx->sys, from, to->pid, m, &t->w, due);
+  t->call = (lph_call){.active = true, .since = since, .name = to->name};
   if (rc == 0 && due == PH_NEVER) lph_circle_log(t);
   if (rc == 0) return lph_wait(L, t, answered);
   ph_msg_free(ctx->sys, m);
   if (rc == PH_ENOPROC) return no_process(L);
-  return rc == PH_EBUSY ? call_later(L, ctx, &to, t->call, due) : lph_error(L, rc, NULL);
+  return rc == PH_EBUSY ? call_later(L, ctx, to, t->call, due) : lph_error(L, rc, NULL);
+}
+
+/* After a wait, in which the destination's node may have come or gone. */
+static int call(lua_State *L, lph_ctx *ctx, uint64_t since, uint64_t due) {
+  lph_dest to;
+  lph_check_dest(ctx, L, 1, &to);
+  return call_to(L, ctx, &to, since, due);
 }
 
 static int call_committed(lua_State *L, int status, lua_KContext k) {
@@ -276,7 +281,10 @@ static int call_now(lua_State *L, int status, lua_KContext k) {
 static int call_dest(lua_State *L, lph_ctx *ctx) {
   lph_dest to;
   lph_check_dest(ctx, L, 1, &to);
-  return lph_when_seen(L, ctx, &to, call_now);
+  bool may_wait_first = to.remote || to.err || lph_must_hold(ctx);
+  if (may_wait_first) return lph_when_seen(L, ctx, &to, call_now);
+  uint64_t now = ph_now(ctx->env);
+  return call_to(L, ctx, &to, now, ph_after(now, lph_check_ms(L, 3, CALL_TIMEOUT)));
 }
 
 static int call_directly(lua_State *L) {
