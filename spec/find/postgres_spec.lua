@@ -121,6 +121,22 @@ describe("find in PostgreSQL", function()
     assert.equal("bob ann", items.names(node:find { order = "price", min_version = 2 }))
   end)
 
+  it("converts older states of any size, and reads only the large ones on the connection of the commits", function()
+    node:put { ann = { cost = 1 }, ["\xFF,"] = { cost = 3 }, large = { cost = 2, text = noise(5000) } }
+    eventually(function() return sql "select count(*) from phub.child where owner <> 0" == "0" end)
+    node:stop()
+    node = items.add_node(c, { storage = url }, 2)
+    node:eval [[local rows = require "phub.hub.rows"
+      local read = rows.states
+      function rows.states(hub, ids, ...)
+        loaded = (loaded or "") .. table.concat(ids)
+        return read(hub, ids, ...)
+      end]]
+    assert.equal("\xFF, large ann", items.names(node:find { order = "-price" }))
+    assert.equal("item:large", node:eval "return loaded")
+    assert.equal(2, node:count { where = { price = { from = 2 } } })
+  end)
+
   it("builds each index once, replaces invalid ones, and drops undeclared ones on request", function()
     local first = node:phub(0, "index"):match "item +a +built +(%S+)"
     assert.not_matches("built", node:phub(0, "index"))

@@ -16,7 +16,8 @@ local IDLE_MS = 60000 -- until the connection is closed
 local LATE = "the database has not answered the query in time; does it lack an index?"
 
 ---@class phub.find.job
----@field plan phub.find.plan
+---@field run fun(database: phub.find.connection, request: any, ms: number): any, phub.error?
+---@field request phub.find.plan|string[]
 ---@field deadline number
 ---@field is_report boolean
 ---@field result phub.future.object
@@ -84,6 +85,20 @@ local function execute(database, plan, ms)
   return rows
 end
 
+---@param database phub.find.connection
+---@param ids string[]
+---@param ms number
+---@return table<string, string>?, phub.error?
+local function read_states(database, ids, ms)
+  local hub, place = core.find_database(database.hub_id)
+  if not hub then return nil, core.error("not_alive", "the hub has ended") end
+  local found, err = database:run(sql.states(hub, place, ids, ms), ms)
+  if err and err.code ~= "too_large" then return nil, err end
+  local states = {}
+  for _, columns in ipairs(found or {}) do states[columns[1]] = columns[2] end
+  return states
+end
+
 --- Takes the oldest job that may run now.
 ---@param pool phub.find.pool
 ---@return phub.find.job?
@@ -118,7 +133,7 @@ local function serve(pool, number)
   while core.receive(IDLE_MS) == true do
     while worker.job do
       local ms = task.left(worker.job.deadline)
-      if ms > 0 then task.complete(worker.job.result, execute, database, worker.job.plan, ms) end
+      if ms > 0 then task.complete(worker.job.result, worker.job.run, database, worker.job.request, ms) end
       worker.job = nil -- it no longer counts as a running report
       worker.job = take_job(pool)
     end
@@ -143,18 +158,35 @@ local function dispatch(pool)
 end
 
 ---@param hub_id string
+---@param job phub.find.job
+---@return any, phub.error?
+local function submit(hub_id, job)
+  local pool = pools[hub_id] or { hub_id = hub_id, workers = {}, waiting = {} }
+  pools[hub_id] = pool
+  table.insert(pool.waiting, job)
+  dispatch(pool)
+  local result, err = job.result:await(task.left(job.deadline))
+  if err and task.left(job.deadline) == 0 then return nil, core.error("timeout", LATE) end
+  return result, err
+end
+
+---@param hub_id string
 ---@param plan phub.find.plan
 ---@param deadline number
 ---@return phub.find.result?, phub.error?
 function postgres.find(hub_id, plan, deadline)
-  local pool = pools[hub_id] or { hub_id = hub_id, workers = {}, waiting = {} }
-  local result = future.new()
-  pools[hub_id] = pool
-  table.insert(pool.waiting, { plan = plan, deadline = deadline, is_report = is_report(plan), result = result })
-  dispatch(pool)
-  local rows, err = result:await(task.left(deadline))
-  if err and task.left(deadline) == 0 then return nil, core.error("timeout", LATE) end
-  return rows, err
+  return submit(hub_id,
+    { run = execute, request = plan, deadline = deadline, is_report = is_report(plan), result = future.new() })
+end
+
+--- The packed states of most of these actors, by id, in one query. The others need an ordinary read.
+---@param hub_id string
+---@param ids string[]
+---@param deadline number
+---@return table<string, string>?, phub.error?
+function postgres.states(hub_id, ids, deadline)
+  return submit(hub_id,
+    { run = read_states, request = ids, deadline = deadline, is_report = false, result = future.new() })
 end
 
 return postgres

@@ -18,6 +18,11 @@ select phub.verify($1::bigint, $2::bigint), set_config('statement_timeout', $3, 
   set_config('enable_bitmapscan', 'off', true), set_config('jit', 'off', true),
   set_config('max_parallel_workers_per_gather', '0', true), set_config('plan_cache_mode', 'force_custom_plan', true)]]
 
+local SMALL_STATES = [[
+select id, state from phub.child
+where hub = $1::bigint and id = any (array(select decode(unnest(string_to_array($2, ',')), 'hex')))
+  and owner >= 0 and coalesce(due, 0) >= 0 and octet_length(state) <= 4096]]
+
 --- A value sorts by these two expressions. jsonb alone would compare text in the database's collation.
 ---@param value string  an expression of type jsonb
 ---@return string rank, string text
@@ -108,6 +113,15 @@ local function select_page(statement, plan, of_type)
     table.concat(order, direction .. ", ") .. direction, bind(statement, plan.limit, "bigint"))
 end
 
+---@param hub integer
+---@param place integer
+---@param ms number
+---@return phub.find.statement
+local function set_up(hub, place, ms)
+  local timeout = math.ceil(math.min(ms + 1, 0x7fffffff))
+  return { SET_UP, tostring(hub), tostring(place), tostring(timeout) }
+end
+
 --- A transaction whose rows are an id and its fields as JSON, or whose one row has the count in place of the fields.
 --- A row with an empty id stands for an older state.
 ---@param hub integer
@@ -130,8 +144,20 @@ function sql.find(hub, place, plan, ms)
       :format(text, of_type, bind(statement, plan.min_version, "bigint"))
   end
   statement[1] = text
-  local timeout = math.ceil(math.min(ms + 1, 0x7fffffff))
-  return { { SET_UP, tostring(hub), tostring(place), tostring(timeout) }, statement }
+  return { set_up(hub, place, ms), statement }
+end
+
+--- A transaction whose rows are an id and its packed state. It leaves out large states, and children that are being
+--- started or stopped.
+---@param hub integer
+---@param place integer
+---@param ids string[]
+---@param ms number
+---@return phub.find.statement[]
+function sql.states(hub, place, ids, ms)
+  local hex = {}
+  for i, id in ipairs(ids) do hex[i] = core.hex_encode(id) end
+  return { set_up(hub, place, ms), { SMALL_STATES, tostring(hub), table.concat(hex, ",") } }
 end
 
 --- What follows the name in CREATE INDEX, which takes no parameters.

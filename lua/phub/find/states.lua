@@ -45,6 +45,17 @@ local function row_of(plan, name, state)
   return { name = name, fields = shown }
 end
 
+---@param ids string[]
+---@param is_read table<string, true>
+---@return string[]
+local function unread(ids, is_read)
+  local rest = {}
+  for _, id in ipairs(ids) do
+    if not is_read[id] then table.insert(rest, id) end
+  end
+  return rest
+end
+
 ---@param def phub.actor.definition
 ---@param plan phub.find.plan
 ---@param ids string[]
@@ -52,6 +63,18 @@ end
 ---@return phub.find.row[]?, phub.error?
 local function read(def, plan, ids, deadline)
   local rows, is_read = {}, {}
+  if core.find_database(catalog.HUB) then
+    local found, err = require "phub.find.postgres".states(catalog.HUB, ids, deadline)
+    if not found then return nil, err end
+    local pace = task.pacer()
+    for id, packed in core.unordered_next, found do
+      local name = id:sub(#def.name + 2)
+      rows[#rows + 1] = row_of(plan, name, decode(def, name, packed))
+      is_read[id] = true
+      pace()
+    end
+    ids = unread(ids, is_read)
+  end
   while ids[1] do
     local entries = {}
     local function take(part) table.move(part, 1, #part, #entries + 1, entries) end
@@ -63,11 +86,7 @@ local function read(def, plan, ids, deadline)
       if not (err or is_read[entry.id]) then rows[#rows + 1] = row_of(plan, name, decode(def, name, entry.packed)) end
       is_read[entry.id] = true
     end
-    local rest = {}
-    for _, id in ipairs(ids) do
-      if not is_read[id] then table.insert(rest, id) end
-    end
-    ids = rest
+    ids = unread(ids, is_read)
   end
   if core.once_is_stopping(catalog.HUB) then return nil, core.error("not_alive", "the hub of actors is stopping") end
   return rows
