@@ -14,7 +14,7 @@ local lexer = require "pl.lexer"
 local border = dofile(arg[0]:match "^(.-)[^/]*$" .. "border.lua")
 
 local LAYERS = {
-  { "core", "internal" },
+  { "core", "app", "internal" },
   { "process", "coroutine", "future", "gen_server", "supervisor", "topic", "json", "hook" },
   { "socket", "luv", "cqueues", "copas" },
   { "peer" },
@@ -113,6 +113,10 @@ end
 
 local function check_border(place, file, module)
   local used = module:match "^phub%.(.*)"
+  local is_loader = used == "internal.application_layer"
+  if is_loader and not border.ENTRY_POINTS[file] then
+    return problem("%s: %s uses %s, but is no entry point", place, file, module)
+  end
   if not used or not is_application((used:gsub("%.", "/"))) then return end
   if is_application(file) or border.ENTRY_POINTS[file] then return end
   local crossing = file .. " " .. used

@@ -76,6 +76,8 @@ describe("the check of the Lua layers", function()
     assert_refused(message, "testing/a.lua", 'return require "phub".actor')
     assert.equal(0, (check("command/serve/a.lua", 'require "phub.actor"')))
     assert.equal(0, (check("command/init.lua", 'require "phub.command.serve"')))
+    assert_refused("but is no entry point", "command/a.lua", 'require "phub.internal.application_layer"')
+    assert.equal(0, (check("command/init.lua", 'require "phub.internal.application_layer"')))
   end)
 
   it("refuses what it cannot place", function()
