@@ -36,7 +36,7 @@ local MOST_IN_CYCLE = 10
 local MOST_HEADER_LINES = 300
 local STORAGE_PARTS = { sqlite = "engine", postgres = "engine", keys = "format" }
 local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
-  "find", "io", "gateway", "node", "testing" }
+  "find", "io", "library", "httpd", "gateway", "node", "testing" }
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
 local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/once.h"] = true, ["hub/state.h"] = true,
   ["hub/news.h"] = true,

@@ -17,7 +17,7 @@ local LAYERS = {
   { "core", "app", "internal" },
   { "process", "coroutine", "future", "gen_server", "supervisor", "topic", "json", "hook" },
   { "socket", "luv", "cqueues", "copas" },
-  { "peer" },
+  { "peer", "httpd" },
   { "strategy", "hub", "start_result", "stop_result", "distributor", "hook_manager", "os_process" },
   { "limits" },
   { "once" },
@@ -47,16 +47,6 @@ local HAS_TOP_FOLDERS = { command = true }
 
 -- Other units may use only the init.lua of these.
 local HAS_ENTRY = { once = true }
-
--- As border.CROSSINGS, for the libraries that both sides need.
-local LIBRARY_CROSSINGS = {
-  ["backup/archive/times"] = "cron.zones http.dates",
-  ["backup/node/postgres"] = "find.connection",
-  ["backup/node/stamps"] = "find.connection",
-  ["command/console/server"] = "crypto gateway.server",
-  ["inspect/database_sizes"] = "find.connection",
-  ["inspect/stored"] = "find.connection",
-}
 
 local rank, count = {}, 0
 for _, layer in ipairs(LAYERS) do
@@ -105,10 +95,8 @@ local function is_application(name)
 end
 
 local is_crossed = {} -- by "FILE MODULE", for each known crossing
-for _, crossings in ipairs { border.CROSSINGS, LIBRARY_CROSSINGS } do
-  for file, modules in pairs(crossings) do
-    for module in modules:gmatch "%S+" do is_crossed[file .. " " .. module] = false end
-  end
+for file, modules in pairs(border.CROSSINGS) do
+  for module in modules:gmatch "%S+" do is_crossed[file .. " " .. module] = false end
 end
 
 local function check_border(place, file, module)

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "find/find.h"
 #include "gateway/gateway.h"
+#include "httpd/httpd.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
 #include "hubs/state.h"
@@ -20,10 +21,12 @@
 #include "io/new_files.h"
 #include "io/sql_connection.h"
 #include "io/zones.h"
+#include "library/library.h"
 #include "modules/modules.h"
 #include "node/node.h"
 #include "process/exit_group.h"
 #include "storage/client.h"
+#include "storage/connection.h"
 #include "storage/storage.h"
 #include "testing/testing.h"
 #include "values/advice.h"
@@ -307,6 +310,12 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_sandbox(ctx, L);
   lph_open_log(ctx, L);
   lph_open_status(ctx, L);
+  lph_setfuncs(ctx, L, lph_charset_functions);
+  lph_setfuncs(ctx, L, lph_crypto_functions);
+  lph_setfuncs(ctx, L, lph_encoding_functions);
+  lph_setfuncs(ctx, L, lph_system_functions);
+  lph_open_httpd(ctx, L);
+  lph_open_connection(ctx, L);
   lph_open_gateway(ctx, L);
   lph_open_node(ctx, L);
   lph_open_ask(ctx, L);

@@ -43,6 +43,8 @@ bool lph_closing(lph_ctx *ctx);    /* lua_close runs: no Lua code, no Lua values
 void lph_run_leave(lph_ctx *ctx);
 /* registers functions with the context as upvalue 1 into the table on the top [-0, +0] */
 void lph_setfuncs(lph_ctx *ctx, lua_State *L, const luaL_Reg *fns);
+/* Registers a metatable that is its own __index [-0, +0]. */
+void lph_new_class(lph_ctx *ctx, lua_State *L, const char *name, const luaL_Reg *methods);
 /* one function with the context as upvalue 1 [-0, +1] */
 void lph_pushfunction(lph_ctx *ctx, lua_State *L, lua_CFunction fn);
 /* A callback of the core enters Lua: fn(L) with `arg` as light userdata at index 1, inside one
@@ -100,6 +102,8 @@ int lph_pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
              size_t path_size) PH_MUST_CHECK;
 /* Pushes one value [-0, +1 on success, +0 on error]. PH_EMALFORMED. Raises for lack of memory. */
 int lph_unpack(lph_ctx *ctx, lua_State *L, ph_reader *r) PH_MUST_CHECK;
+/* Appends each packed value to the list at that absolute index [-0, +0]. Raises like lph_unpack. */
+int lph_unpack_each(lph_ctx *ctx, lua_State *L, int list, const ph_buf *values) PH_MUST_CHECK;
 /* the same for a whole packed value; nil when b is NULL or malformed [-0, +1] */
 void lph_unpack_bytes(lph_ctx *ctx, lua_State *L, const ph_bytes *b);
 /* the value at idx as an exit reason (nil: "normal"), owned; NULL and *err on failure */

@@ -71,7 +71,7 @@ local function with_postgres(b, count)
   local node = items.add_node(c, { storage = server.url })
   node:put { first = {} }
   node:eval_within(600000, [[
-    local database <close> = require "phub.find.connection".new "actors"
+    local database <close> = require "phub.hub.connection".new "actors"
     for statement in (...):gmatch "[^;]+" do assert(database:run({ { statement } }, math.huge)) end
     require "phub.actor.base.registry".get "item".index = { { "a", "b" } } ]], items.bulk_sql(count))
   local function cost_with_server(pages)

@@ -18,7 +18,7 @@ local FILL = ([[
     from phub.hub, generate_series(1, %d) n]]):format(SLEEPERS, ROWS)
 
 local FAIL_THIRD_PAGE = [[
-  local Connection, pages = getmetatable(require "phub.find.connection".new "actors"), 0
+  local Connection, pages = getmetatable(require "phub.hub.connection".new "actors"), 0
   local run = Connection.run
   function Connection.run(...)
     pages = pages + 1

@@ -1,7 +1,7 @@
 -- The due times of a cron expression in a time zone.
 local core = require "phub.core"
 local expression = require "phub.cron.expression"
-local zones = require "phub.cron.zones"
+local zones = require "phub.internal.zones"
 
 local cron = {}
 
@@ -10,7 +10,7 @@ local DAY = 24 * 3600
 ---@class phub.cron.schedule
 ---@field text string  the zone and the expression, as in "UTC 0 2 * * *"
 ---@field expression phub.cron.expression
----@field offset_at phub.cron.zone
+---@field offset_at phub.time_zone
 
 ---@param text string
 ---@param zone string

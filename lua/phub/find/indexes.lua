@@ -1,6 +1,6 @@
 -- The node's side of `phub index`: builds the indexes that the actor types declare, without blocking saves.
 local catalog = require "phub.find.catalog"
-local connection = require "phub.find.connection"
+local connection = require "phub.hub.connection"
 local core = require "phub.core"
 local sql = require "phub.find.sql"
 

@@ -1,7 +1,7 @@
 -- Finds in PostgreSQL. Each hub has a pool of workers with connections of their own, so finds delay no commit.
 -- A *report* is a find that may read all actors of its type. Reports leave one worker to the other finds.
 local catalog = require "phub.find.catalog"
-local connection = require "phub.find.connection"
+local connection = require "phub.hub.connection"
 local core = require "phub.core"
 local future = require "phub.future"
 local json = require "phub.json"
@@ -16,7 +16,7 @@ local IDLE_MS = 60000 -- until the connection is closed
 local LATE = "the database has not answered the query in time; does it lack an index?"
 
 ---@class phub.find.job
----@field run fun(database: phub.find.connection, request: any, ms: number): any, phub.error?
+---@field run fun(database: phub.hub.connection, request: any, ms: number): any, phub.error?
 ---@field request phub.find.plan|string[]
 ---@field deadline number
 ---@field is_report boolean
@@ -63,7 +63,7 @@ local function is_report(plan)
   return not is_served_by(plan, {}) -- the primary key
 end
 
----@param database phub.find.connection
+---@param database phub.hub.connection
 ---@param plan phub.find.plan
 ---@param ms number
 ---@return phub.find.result?, phub.error?
@@ -85,7 +85,7 @@ local function execute(database, plan, ms)
   return rows
 end
 
----@param database phub.find.connection
+---@param database phub.hub.connection
 ---@param ids string[]
 ---@param ms number
 ---@return table<string, string>?, phub.error?

@@ -1,6 +1,6 @@
 -- The gateway offers the public methods and the views of actors over HTTP (doc/api/gateway.md).
 --
---   server.lua     connections, and a process for each request
+--   service.lua    starts the HTTP server (phub/httpd), which has the connections, and a process for each request
 --   router.lua     parses the URL, authenticates, has the request admitted, and chooses its handler
 --   websocket/     calls and views as the messages of a WebSocket
 --   route/         the program's own routes
@@ -9,7 +9,7 @@
 --   call.lua       a call, by the plan of its method (base/plans.lua)
 --   live/          views, events and presence
 --   auth/          tokens, and `allow`
---   limits/        admission.lua, with budgets and overload; turns.lua shares the CPU, and reclaim.lua frees memory
+--   limits/        admission.lua, with budgets and overload; turns.lua shares the CPU
 require "phub.internal.lua_version"
 local admission = require "phub.gateway.limits.admission"
 local application = require "phub.inspect.application"
@@ -19,10 +19,9 @@ local leaving = require "phub.internal.leaving"
 local oidc = require "phub.gateway.auth.oidc"
 local once = require "phub.once"
 local patterns = require "phub.gateway.route.patterns"
-local router = require "phub.gateway.router"
 local schema = require "phub.internal.schema"
 local Sender = require "phub.gateway.route.sender"
-local Server = require "phub.gateway.server"
+local service = require "phub.gateway.service"
 local settings = require "phub.gateway.settings"
 local token = require "phub.gateway.auth.token"
 
@@ -37,17 +36,17 @@ local GRACE_MS = 1000
 local VARIABLE = settings.VARIABLE
 local TRUST_NEEDS_SECRET = "gateway.trust needs a secret in " .. VARIABLE
 
-local running = {} ---@type table<phub.gateway.server, phub.gateway.config>
+local running = {} ---@type table<phub.httpd.server, phub.gateway.config>
 
 function application.connection_bytes()
   local bytes = 0
-  for server in pairs(running) do bytes = bytes + server:memory() end
+  for server, config in pairs(running) do bytes = bytes + service.memory(server, config.budgets) end
   return bytes
 end
 
 function application.find_full_gateways()
   local findings = {}
-  for server in pairs(running) do findings[#findings + 1] = server:problem() end
+  for server, config in pairs(running) do findings[#findings + 1] = server:problem(config.budgets:is_full()) end
   return findings
 end
 
@@ -71,7 +70,7 @@ function gateway.start(options)
   if oidc.is_trusted() and not config.secrets then return nil, core.error("invalid_argument", TRUST_NEEDS_SECRET) end
   if config.static then require "phub.gateway.http.static" end -- later, the node may lack a descriptor for that
   local server
-  server, err = Server.start(config, router)
+  server, err = service.start(config)
   if not server then return nil, err end
   running[server] = config
   oidc.start()
@@ -176,7 +175,7 @@ end
 local function stop_all(grace)
   for server in pairs(running) do server:drain() end
   while next(running) do
-    local server = next(running) --[[@as phub.gateway.server]]
+    local server = next(running) --[[@as phub.httpd.server]]
     admission.stop(server, running[server], grace or GRACE_MS)
     running[server] = nil
   end

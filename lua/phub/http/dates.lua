@@ -6,11 +6,6 @@ local dates = {}
 local DAY_NAMES = { "Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat" }
 local MONTH_NAMES = { "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec" }
 
-function dates.days_since_1970(year, month, day)
-  if month <= 2 then year, month = year - 1, month + 12 end -- so that a leap day is the last of its year
-  return 365 * year + year // 4 - year // 100 + year // 400 + (153 * (month - 3) + 2) // 5 + day - 719469
-end
-
 --- The ms since 1970 of a date in one of HTTP's three forms, or in another that libcurl reads.
 ---@param text? string
 ---@return number?

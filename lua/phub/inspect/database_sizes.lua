@@ -2,7 +2,7 @@
 --
 -- A scan reads the primary keys in pages, so it needs no long snapshot and no temporary file, which a full disk would
 -- refuse. Its pauses keep the cost at 1 % of one connection's time, whatever the size of the database.
-local connection = require "phub.find.connection"
+local connection = require "phub.hub.connection"
 local core = require "phub.core"
 
 local database_sizes = {}

@@ -1,7 +1,7 @@
 -- Which children take the most space in their storage. Sizes are in bytes, without the storage's overhead.
 local ask = require "phub.peer.ask"
 local census = require "phub.inspect.census"
-local connection = require "phub.find.connection"
+local connection = require "phub.hub.connection"
 local core = require "phub.core"
 local database_sizes = require "phub.inspect.database_sizes"
 local sorted_keys = require "phub.internal.sorted_keys"

@@ -1,7 +1,7 @@
 -- Turns PostgreSQL's text into Lua values.
 local core = require "phub.core"
-local dates = require "phub.http.dates"
 local json = require "phub.json"
+local timestamp = require "phub.internal.timestamp"
 
 local rows = {}
 
@@ -45,7 +45,7 @@ local function as_time(text)
   if not year then error("not in ISO form", 0) end
   year = text:find "BC$" and 1 - tonumber(year) or tonumber(year)
   local offset = sign == "+" and seconds_of(zone) or -seconds_of(zone)
-  local seconds = dates.days_since_1970(year, tonumber(month), tonumber(day)) * 86400 + seconds_of(clock) - offset
+  local seconds = timestamp.days_since_1970(year, tonumber(month), tonumber(day)) * 86400 + seconds_of(clock) - offset
   return seconds * 1000 + tonumber((fraction .. "000"):sub(1, 3))
 end
 

@@ -63,6 +63,14 @@ void lph_setfuncs(lph_ctx *ctx, lua_State *L, const luaL_Reg *fns) {
   luaL_setfuncs(L, fns, 1);
 }
 
+void lph_new_class(lph_ctx *ctx, lua_State *L, const char *name, const luaL_Reg *methods) {
+  luaL_newmetatable(L, name);
+  lph_setfuncs(ctx, L, methods);
+  lua_pushvalue(L, -1);
+  lua_setfield(L, -2, "__index");
+  lua_pop(L, 1);
+}
+
 bool lph_is_callable(lua_State *L, int idx) {
   int type = lua_type(L, idx);
   if (type != LUA_TTABLE) return type == LUA_TFUNCTION;

@@ -14,24 +14,6 @@ typedef struct finder {
   ph_buf deferred; /* packed: { name, sum of the id, sum of the epoch } for each actor */
 } finder;
 
-void lph_find_class(lph_ctx *ctx, lua_State *L, const char *name, const luaL_Reg *methods) {
-  luaL_newmetatable(L, name);
-  lph_setfuncs(ctx, L, methods);
-  lua_pushvalue(L, -1);
-  lua_setfield(L, -2, "__index");
-  lua_pop(L, 1);
-}
-
-int lph_find_append(lph_ctx *ctx, lua_State *L, int list, const ph_buf *values) {
-  int err = values->oom ? PH_ENOMEM : 0;
-  if (err || ph_buf_size(values) == 0) return err;
-  ph_reader r;
-  ph_reader_init(&r, ph_buf_at(values), ph_buf_size(values));
-  while (ph_reader_left(&r) && !(err = lph_unpack(ctx, L, &r)))
-    lua_rawseti(L, list, (lua_Integer)lua_rawlen(L, list) + 1);
-  return err;
-}
-
 /* ---- Selections */
 
 static ph_key check_key(lua_State *L, int arg) {
@@ -143,7 +125,7 @@ static int selection_scan(lua_State *L) {
   ph_buf_reset(&f->deferred);
   const lph_hub *hub = lph_hub_arg(L, ctx, HUB);
   int err = hub ? ph_hub_scan(hub->h, (unsigned)part, scan) : PH_ENOTALIVE;
-  if (!err) err = lph_find_append(ctx, L, LIST, &f->deferred);
+  if (!err) err = lph_unpack_each(ctx, L, LIST, &f->deferred);
   if (err) return lph_error(L, err, NULL);
   lua_pushinteger(L, (lua_Integer)scan->work);
   lua_pushinteger(L, (lua_Integer)scan->known.ids);
@@ -209,6 +191,5 @@ void lph_open_find(lph_ctx *ctx, lua_State *L) {
       {"oldest", selection_oldest}, {"scan", selection_scan},       {"__close", selection_close},
       {"total", selection_total},   {"__gc", selection_close},      {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
-  lph_find_class(ctx, L, SELECTION, methods);
-  lph_open_find_connection(ctx, L);
+  lph_new_class(ctx, L, SELECTION, methods);
 }

@@ -220,3 +220,13 @@ void lph_take_reason(lph_ctx *ctx, lua_State *L, ph_bytes *reason) {
   ctx->taken = NULL;
   ph_bytes_unref(ctx->env, reason);
 }
+
+int lph_unpack_each(lph_ctx *ctx, lua_State *L, int list, const ph_buf *values) {
+  int err = values->oom ? PH_ENOMEM : 0;
+  if (err || ph_buf_size(values) == 0) return err;
+  ph_reader r;
+  ph_reader_init(&r, ph_buf_at(values), ph_buf_size(values));
+  while (ph_reader_left(&r) && !(err = lph_unpack(ctx, L, &r)))
+    lua_rawseti(L, list, (lua_Integer)lua_rawlen(L, list) + 1);
+  return err;
+}

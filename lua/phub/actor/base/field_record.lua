@@ -1,6 +1,6 @@
 -- Stores the lines by which added_fields.lua knows the fields of earlier deploys: in a file of the node's storage
 -- directory, or in a table of the hub's database. Lines are only ever added.
-local connection = require "phub.find.connection"
+local connection = require "phub.hub.connection"
 local core = require "phub.core"
 local registry = require "phub.actor.base.registry"
 local sorted_keys = require "phub.internal.sorted_keys"

@@ -1,7 +1,6 @@
 -- Times and durations, as operators type and read them. All numbers are milliseconds.
-local days_since_1970 = require "phub.http.dates".days_since_1970
 local timestamp = require "phub.internal.timestamp"
-local zones = require "phub.cron.zones"
+local zones = require "phub.internal.zones"
 
 local times = {}
 
@@ -81,7 +80,7 @@ local function date(format, time) return os.date(format, time // SECOND) --[[@as
 --- The arguments are a date and a time of day in UTC, as digits.
 ---@return integer
 function times.join(year, month, day, hour, minute, second, ms)
-  local days = days_since_1970(tonumber(year), tonumber(month), tonumber(day))
+  local days = timestamp.days_since_1970(tonumber(year), tonumber(month), tonumber(day))
   return days * DAY + hour * HOUR + minute * MINUTE + second * SECOND + ms
 end
 

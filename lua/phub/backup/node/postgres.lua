@@ -1,5 +1,5 @@
 -- Backup and restore of a hub in PostgreSQL. Each is one transaction, on a further connection of this node.
-local connection = require "phub.find.connection"
+local connection = require "phub.hub.connection"
 local core = require "phub.core"
 local sessions = require "phub.backup.node.sessions"
 
@@ -31,7 +31,7 @@ local NO_TIMEOUT = "set local statement_timeout = 0"
 local CLOSE_CRASHED_SESSIONS = "do 'begin perform phub.await_silent_sessions(); end'"
 
 ---@class phub.backup.transaction
----@field connection phub.find.connection
+---@field connection phub.hub.connection
 ---@field hub string  the hub's number in the database
 ---@field fetches string[]  of a backup: a statement for each cursor that has not reached its end
 local Transaction = {}

@@ -1,6 +1,6 @@
 -- When each hub was last backed up, and when its next point is due. These times are kept beside the hub's data, so that
 -- they outlive restarts.
-local connection = require "phub.find.connection"
+local connection = require "phub.hub.connection"
 local core = require "phub.core"
 
 local READ_MS, WRITE_MS, RETRY_MS = 1000, 5000, 10000

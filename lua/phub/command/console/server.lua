@@ -1,12 +1,11 @@
 -- The console's HTTP server. It serves the page's files to everyone on this machine, and POST /api/NAME only with the token.
 local core = require "phub.core"
-local crypto = require "phub.crypto"
 local json = require "phub.inspect.json"
 local names = require "phub.command.console.names"
 local processes = require "phub.command.console.processes"
 local reads = require "phub.command.console.reads"
 local schema = require "phub.internal.schema"
-local Server = require "phub.gateway.server"
+local Server = require "phub.httpd.server"
 local value = require "phub.command.base.value"
 local writes = require "phub.command.console.writes"
 
@@ -33,7 +32,7 @@ local POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 local IS_LOOPBACK = { ["127.0.0.1"] = true, localhost = true, ["[::1]"] = true }
 local TOKEN_BYTES, MAX_BODY, MAX_CONNECTIONS, IO_TIMEOUT_MS = 24, 16 << 20, 128, 30000
 
----@return phub.gateway.response
+---@return phub.httpd.response
 local function respond(status, content_type, body)
   return { status = status, body = body, headers = {
     ["Content-Type"] = content_type, ["Content-Security-Policy"] = POLICY, ["Cache-Control"] = "no-store",
@@ -42,7 +41,7 @@ local function respond(status, content_type, body)
   } }
 end
 
----@return phub.gateway.response
+---@return phub.httpd.response
 local function refuse(status, code, message)
   return respond(status, "application/json", json.encode { error = { code = code, message = message } })
 end
@@ -57,7 +56,7 @@ local function is_own_origin(headers)
 end
 
 ---@param target string
----@return phub.gateway.response
+---@return phub.httpd.response
 local function serve_file(target)
   local name = target:match "^/([a-z_]+%.[a-z]+)$"
   local path = PATHS[target] or PAGE .. (name or "")
@@ -85,7 +84,7 @@ end
 ---@param options phub.console.options
 ---@param name string
 ---@param body string
----@return phub.gateway.response
+---@return phub.httpd.response
 local function serve_api(options, name, body)
   local request = reads[name] or processes[name] or writes[name]
   if not request then return refuse(404, "not_found", "there is no such request") end
@@ -104,9 +103,9 @@ end
 ---@param options phub.console.options
 ---@return { port: integer, token: string, url: string }?, phub.error?
 function server.start(options)
-  local token = options.token or crypto.hex(core.random_bytes(TOKEN_BYTES))
+  local token = options.token or core.hex_encode(core.random_bytes(TOKEN_BYTES))
 
-  ---@param request phub.gateway.request
+  ---@param request phub.httpd.request
   local function handle(request)
     if not is_own_origin(request.headers) then return refuse(403, "forbidden", "the Host or the Origin is foreign") end
     local name = request.target:match "^/api/(.*)$"
@@ -119,11 +118,11 @@ function server.start(options)
     return serve_api(options, name, request.body)
   end
 
-  local config = { ---@type any  the part of a gateway's configuration that its server reads
+  local config = {
     listen = "127.0.0.1:" .. options.port, max_body = MAX_BODY, max_connections = MAX_CONNECTIONS,
-    io_timeout = IO_TIMEOUT_MS, budgets = {},
+    io_timeout = IO_TIMEOUT_MS,
   }
-  local started, err = Server.start(config, handle, function() end)
+  local started, err = Server.start(config, { handle = handle, refuse = refuse, count = function() end })
   if not started then return nil, err end
   local url = ("http://%s/#token=%s"):format(started.address, token)
   return { port = math.tointeger(started.address:match "%d+$"), token = token, url = url }

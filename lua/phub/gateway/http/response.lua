@@ -4,20 +4,10 @@ local failure = require "phub.gateway.base.failure"
 
 local response = {}
 
----@class phub.gateway.file_part
----@field handle file*  the server closes it
----@field offset integer
----@field size integer
-
----@class phub.gateway.response
----@field status integer
----@field headers table<string, string|string[]>  checked, if they can hold text from a request
----@field body string
----@field file? phub.gateway.file_part  instead of the body
+---@class phub.gateway.response : phub.httpd.response
 ---@field failure? phub.gateway.failure  that the response reports
 ---@field static_name? string  of the file of --static that is served, for the span
 ---@field value_with_causes? any  whose JSON is the body, without the causes of the errors in it
----@field stream? fun(socket: phub.gateway.socket)  writes the body; the connection is closed when it returns
 
 --- Every origin is allowed, because the gateway reads no cookies.
 ---@param content_type string

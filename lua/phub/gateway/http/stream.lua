@@ -87,7 +87,7 @@ local function check_slow_paths(watcher, plan, has_events)
 end
 
 --- Silence is counted in heartbeats, so a node that has stalled does not blame its clients.
----@param socket phub.gateway.socket
+---@param socket phub.httpd.socket
 ---@param caller phub.gateway.caller
 ---@param plan phub.gateway.stream_plan
 ---@param terms phub.gateway.stream_terms

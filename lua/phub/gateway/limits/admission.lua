@@ -261,7 +261,7 @@ local function end_needless_waits(budgets)
 end
 
 --- Stops a server. The requests in progress are finished, except for those to a suspended actor.
----@param server phub.gateway.server
+---@param server phub.httpd.server
 ---@param config phub.gateway.config  of the server
 ---@param grace number  ms for which idle connections may still begin a request
 function admission.stop(server, config, grace)

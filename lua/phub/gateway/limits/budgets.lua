@@ -10,7 +10,7 @@
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
 local metrics = require "phub.gateway.base.metrics"
-local reclaim = require "phub.gateway.limits.reclaim"
+local reclaim = require "phub.httpd.reclaim"
 local schema = require "phub.internal.schema"
 
 ---@class phub.gateway.budget_options  for each user
@@ -33,7 +33,7 @@ local schema = require "phub.internal.schema"
 
 ---@class phub.gateway.transport
 ---@field max_connections integer
----@field capacity? phub.gateway.capacity  nil without a server
+---@field capacity? phub.httpd.capacity  nil without a server
 ---@field unsent fun(owner: integer): integer  the bytes that the HTTP server holds for the account with this number
 
 ---@class phub.gateway.budgets : phub.gateway.amounts

@@ -8,7 +8,7 @@ local grants = require "phub.gateway.live.grants"
 local metrics = require "phub.gateway.base.metrics"
 local new_pool = require "phub.gateway.live.pool"
 local ReaderWatch = require "phub.gateway.live.watched_reader"
-local reclaim = require "phub.gateway.limits.reclaim"
+local reclaim = require "phub.httpd.reclaim"
 local registry = require "phub.actor.base.registry"
 local snapshots = require "phub.gateway.live.snapshots"
 local turns = require "phub.gateway.limits.turns"
@@ -26,6 +26,8 @@ local BURST = 64         -- writes of events before other processes run
 ---@field write fun(self: phub.gateway.sink, text: string): boolean  may wait; false if the client is gone or too slow
 ---@field close fun(self: phub.gateway.sink)  makes the owner of the watcher close it
 ---@field is_stream? boolean  one write may hold several messages
+
+---@class phub.httpd.socket : phub.gateway.sink
 
 ---@class phub.gateway.watcher  is ended by <close>
 ---@field private sink phub.gateway.sink

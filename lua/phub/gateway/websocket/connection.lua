@@ -26,9 +26,9 @@ local codes = frames.codes
 ---@field drain fun(self: any)  the gateway stops
 ---@field stop fun(self: any)  the connection has begun to close
 
----@class phub.gateway.connection : phub.gateway.output_owner, phub.gateway.idler
+---@class phub.gateway.connection : phub.gateway.output_owner, phub.httpd.socket_owner, phub.gateway.idler
 ---@field private state "open"|"closing"|"closed"
----@field private socket phub.gateway.socket
+---@field private socket phub.httpd.socket
 ---@field private reader table  the userdata of lua/src/gateway/frames.c
 ---@field private timeout number  ms for which reading a message or writing may make no progress
 ---@field liveness? phub.gateway.liveness  once the client has announced it
@@ -45,7 +45,7 @@ local codes = frames.codes
 local Connection = { pong_ms = 3000 } -- tests on a loaded machine need more
 Connection.__index = Connection
 
----@param socket phub.gateway.socket
+---@param socket phub.httpd.socket
 ---@param reader table
 ---@param timeout number
 ---@return phub.gateway.connection

@@ -2,7 +2,7 @@
 -- client here: a process of the queue writes the frames, and both exist only while the client lags.
 local core = require "phub.core"
 local future = require "phub.future"
-local reclaim = require "phub.gateway.limits.reclaim"
+local reclaim = require "phub.httpd.reclaim"
 
 local FRAME_BYTES = 64      -- the memory of a queued frame, without its text
 local FULL_BYTES = 64 << 10
@@ -12,7 +12,7 @@ local FULL_BYTES = 64 << 10
 ---@field on_output_end fun(self: any, is_written: boolean)
 
 ---@class phub.gateway.output
----@field private socket phub.gateway.socket
+---@field private socket phub.httpd.socket
 ---@field private owner phub.gateway.output_owner
 ---@field private timeout number  ms without progress
 ---@field private lease? phub.gateway.lease
@@ -76,7 +76,7 @@ function Output:__close()
 end
 
 --- Add the first frame without a wait after this call.
----@param socket phub.gateway.socket
+---@param socket phub.httpd.socket
 ---@param owner phub.gateway.output_owner
 ---@param timeout number
 ---@param lease? phub.gateway.lease  of the user

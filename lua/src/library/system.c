@@ -16,8 +16,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "gateway/gateway.h"
 #include "io/file_limit.h"
+#include "library/library.h"
 #include "net/tcp/loop.h"
 
 /* real_path(path) -> the absolute path without links, and "file" or "directory"; nothing for what

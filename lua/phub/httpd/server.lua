@@ -1,44 +1,69 @@
 -- Drives the HTTP server (core/net/tcp/httpd.h), and runs a handler for each request in a process of its own.
--- This module knows nothing about actors. phub's own code is not preempted, so its processes share tables freely.
-local Capacity = require "phub.gateway.limits.capacity"
+-- The gateway and the console use it. phub's own code is not preempted, so its processes share tables freely.
+local Capacity = require "phub.httpd.capacity"
 local core = require "phub.core"
-local metrics = require "phub.gateway.base.metrics"
-local reclaim = require "phub.gateway.limits.reclaim"
-local response = require "phub.gateway.http.response"
-local Socket = require "phub.gateway.http.socket"
+local reclaim = require "phub.httpd.reclaim"
+local Socket = require "phub.httpd.socket"
 
 local MIN_ACCEPTS, MAX_ACCEPTS = 32, 1024 -- connections in one turn
-local CONNECTION_BYTES, SOCKET_BYTES, WATCH_BYTES = 32768, 4100, 2400 -- httpd.c's buffer, and doc/dev/bench.md
+local CONNECTION_BYTES, SOCKET_BYTES = 32768, 4100 -- httpd.c's buffer, and doc/dev/bench.md
 local MAX_BUFFERED = 64 << 20
 local POLL_MS = 10
 
----@class phub.gateway.request : phub.gateway.caller  the router sets `user` and `lease`, and the server closes the lease
+---@class phub.httpd.request
 ---@field method string
 ---@field target string
 ---@field version string  such as "HTTP/1.1"
----@field is_from_own_user boolean  the peer is of the node's OS user or root; found out only without a secret
+---@field is_from_own_user boolean  the peer is of the node's OS user or root; found out only with `is_local`
 ---@field address string  the client's IP address
 ---@field body string
 ---@field headers table<string, string|false>  by name in lower case; false if the header is repeated
 ---@field repeated? table<string, string[]>  the values of the repeated headers
----@field query table<string, string[]>  set by the router
----@field timeout? number  what is left of the gateway's, after a wait for a provider's keys
----@field is_backend? boolean  set for a route, where a request without a user may also be a stranger's
----@field type_label string  for metrics: a declared type, or ""
----@field method_label string  for metrics: a public method, the name of an endpoint, a route's pattern, or ""
+---@field type_label string  for `count`; "" unless the handler sets it
+---@field method_label string  likewise
+---@field lease? any  set by the handler, and closed when the request ends; its `account.number` owns the unsent bytes
+---@field overdue? any  set before the request's process is killed, to have `refuse_overdue` answer it
 
----@class phub.gateway.server
+---@class phub.httpd.file_part
+---@field handle file*  the server closes it
+---@field offset integer
+---@field size integer
+
+---@class phub.httpd.response
+---@field status integer
+---@field headers table<string, string|string[]>  checked, if they can hold text from a request
+---@field body string
+---@field file? phub.httpd.file_part  instead of the body
+---@field stream? fun(socket: phub.httpd.socket)  writes the body; the connection is closed when it returns
+
+---@class phub.httpd.config
+---@field listen string
+---@field max_body integer
+---@field max_connections integer
+---@field io_timeout number
+---@field reuse_port? boolean
+---@field is_local? boolean
+---@field timeout? number  ms for which `stop` waits for a request
+
+---@class phub.httpd.service  what the user of a server supplies
+---@field handle fun(request: any, config: any): phub.httpd.response  gets a phub.httpd.request and the server's config
+---@field refuse fun(status: integer, code: string, message: string): phub.httpd.response
+---@field count fun(type_label: string, method_label: string, status: integer, ms: number)
+---@field refuse_overdue? fun(overdue: any): phub.httpd.response  for a handler that sets `overdue`
+
+---@class phub.httpd.server
 ---@field address string
----@field package state "serving"|"draining"|"closed"
----@field private httpd table  the userdata of lua/src/gateway/httpd.c
+---@field state "serving"|"draining"|"closed"
+---@field private httpd table  the userdata of lua/src/httpd/httpd.c
 ---@field private listener integer
 ---@field private events integer
----@field private config phub.gateway.config
----@field private handler fun(request: phub.gateway.request, config: phub.gateway.config): phub.gateway.response
----@field private count function  as metrics.count
----@field private sockets table<phub.gateway.socket, true>
+---@field private config phub.httpd.config
+---@field private service phub.httpd.service
+---@field private handler function  of the service
+---@field private count function  likewise
+---@field private sockets table<phub.httpd.socket, true>
 ---@field private socket_count integer
----@field private capacity phub.gateway.capacity
+---@field capacity phub.httpd.capacity
 ---@field package has_turn_scheduled boolean
 ---@field package scheduled_turn fun()
 local Server = {}
@@ -48,7 +73,7 @@ Server.__index = Server
 
 ---@private
 ---@param raw table
----@return phub.gateway.socket
+---@return phub.httpd.socket
 function Server:adopt(raw)
   local socket = Socket.new(raw, self.config.io_timeout, function(closed)
     self.sockets[closed], self.socket_count = nil, self.socket_count - 1
@@ -61,10 +86,11 @@ end
 ---@param raw table
 ---@param status integer
 function Server:reject(raw, status)
+  local refuse = self.service.refuse
   local reply = status == 413 and
-    response.error(413, "too_large", ("the body is larger than %d bytes"):format(self.config.max_body))
-    or status == 400 and response.bad_request "the headers are malformed, or give more than one length"
-    or response.busy "too many large requests are being received"
+    refuse(413, "too_large", ("the body is larger than %d bytes"):format(self.config.max_body))
+    or status == 400 and refuse(400, "bad_request", "the headers are malformed, or give more than one length")
+    or refuse(503, "busy", "too many large requests are being received")
   local socket = self:adopt(raw)
   self.count("", "", status, 0)
   core.spawn(function()
@@ -90,10 +116,10 @@ end
 --- The request's process was killed by the watchdog, so no call has run.
 ---@package
 ---@param handle lightuserdata
----@param request phub.gateway.request
+---@param request phub.httpd.request
 ---@param began number
 function Server:refuse_overdue(handle, request, began)
-  local reply = response.failure(request.overdue)
+  local reply = self.service.refuse_overdue(request.overdue)
   self.httpd:reply(handle, reply.status, reply.headers, reply.body)
   self.count(request.type_label, request.method_label, reply.status, core.now() - began)
 end
@@ -101,7 +127,7 @@ end
 --- Returns the socket and the response of a stream, so that the request need not be kept while the stream runs.
 ---@private
 ---@param handle lightuserdata
----@return phub.gateway.socket?, phub.gateway.response?
+---@return phub.httpd.socket?, phub.httpd.response?
 function Server:answer(handle)
   if self.state == "closed" then return end
   local began = core.now()
@@ -116,7 +142,9 @@ function Server:answer(handle)
   local reply, raw = self.handler(request, self.config), nil
   local _ <close> = reply.file and reply.file.handle
   if self.state == "closed" then return end
-  if reply.stream and self.state == "draining" then reply = response.busy "the gateway is stopping" end
+  if reply.stream and self.state == "draining" then
+    reply = self.service.refuse(503, "busy", "the gateway is stopping")
+  end
   if reply.stream then
     raw = self.httpd:detach(handle)
   else
@@ -164,20 +192,26 @@ end
 ---@return integer  further connections
 function Server:room() return self.capacity.limit - self.httpd:load() - self.socket_count end
 
---- About how many bytes its connections take, with their requests and unsent messages.
+--- About how many bytes its connections take, without their requests and unsent messages.
 ---@return integer
 function Server:memory()
   if self.state == "closed" then return 0 end
-  local budgets = self.config.budgets
-  local idle = self.httpd:load() * CONNECTION_BYTES + self.socket_count * SOCKET_BYTES + budgets.watches * WATCH_BYTES
-  return idle + budgets.call_bytes + budgets.unsent_bytes
+  return self.httpd:load() * CONNECTION_BYTES + self.socket_count * SOCKET_BYTES
+end
+
+--- A function that gives the bytes of an owner's responses that wait to be sent.
+---@return fun(owner: integer): integer
+function Server:unsent_counter()
+  local httpd = self.httpd
+  return function(owner) return httpd:unsent(owner) end
 end
 
 --- Why new clients wait or are refused, if they do.
+---@param is_full boolean  the service has no room, although the server may have
 ---@return phub.problem.finding?
-function Server:problem()
+function Server:problem(is_full)
   if self.state ~= "serving" then return nil end
-  if self:room() <= 0 or self.config.budgets:is_full() then self.capacity:note_full() end
+  if self:room() <= 0 or is_full then self.capacity:note_full() end
   return self.capacity:problem()
 end
 
@@ -210,8 +244,8 @@ function Server:listen()
 end
 
 -- A loop can fail only for lack of memory, which must not end the server.
----@param loop fun(server: phub.gateway.server)
----@param server phub.gateway.server
+---@param loop fun(server: phub.httpd.server)
+---@param server phub.httpd.server
 local function keep_running(loop, server)
   assert(core.spawn(function()
     while true do
@@ -226,28 +260,23 @@ end
 -- ---- starting and stopping -----------------------------------------------------------------------
 
 --- No connection is accepted before the caller waits.
----@param config phub.gateway.config
----@param handler fun(request: phub.gateway.request, config: phub.gateway.config): phub.gateway.response
----@param count? function  instead of metrics.count, for a server that is no gateway
----@return phub.gateway.server?, phub.error?
-function Server.start(config, handler, count)
+---@param config phub.httpd.config
+---@param service phub.httpd.service
+---@return phub.httpd.server?, phub.error?
+function Server.start(config, service)
   local httpd, err = core.httpd_start(config.listen, config.max_body, MAX_BUFFERED, config.io_timeout,
     config.reuse_port)
   if not httpd then return nil, err end
   local self = setmetatable({
-    state = "serving", httpd = httpd, config = config, handler = handler, sockets = {}, socket_count = 0,
-    has_turn_scheduled = false, count = count or metrics.count,
+    state = "serving", httpd = httpd, config = config, service = service, sockets = {}, socket_count = 0,
+    has_turn_scheduled = false, handler = service.handle, count = service.count,
   }, Server)
   function self.scheduled_turn()
     self.has_turn_scheduled = false
     if self.state ~= "closed" then self:turn() end
   end
   self.address, self.listener, self.events = httpd:endpoints()
-  local capacity = Capacity.new(self.address, config.max_connections)
-  self.capacity = capacity
-  config.budgets.transport = {
-    max_connections = capacity.limit, capacity = capacity, unsent = function(owner) return httpd:unsent(owner) end,
-  }
+  self.capacity = Capacity.new(self.address, config.max_connections)
   keep_running(Server.pump, self)
   keep_running(Server.listen, self)
   return self

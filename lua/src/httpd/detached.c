@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "gateway/gateway.h"
+#include "httpd/httpd.h"
 
 static const char *const detached_name = "phub.detached";
 

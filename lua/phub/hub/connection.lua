@@ -3,10 +3,10 @@ local core = require "phub.core"
 
 local connection = {}
 
----@class phub.find.connection
+---@class phub.hub.connection
 ---@field hub_id string
 ---@field most_bytes? integer
----@field handle any  lua/src/find/connection.c
+---@field handle any  lua/src/storage/connection.c
 local Connection = {}
 Connection.__index = Connection
 
@@ -17,13 +17,13 @@ end
 
 ---@param hub_id string
 ---@param most_bytes? integer  of a result; default: max_message
----@return phub.find.connection
+---@return phub.hub.connection
 function connection.new(hub_id, most_bytes)
   return setmetatable({ hub_id = hub_id, most_bytes = most_bytes }, Connection)
 end
 
 --- Runs the statements as one transaction, and returns the rows of the last one in PostgreSQL's binary format.
----@param statements phub.find.statement[]|string  a string is a request of a restore
+---@param statements string[][]|string  each has its text, and then its parameters; a string is a request of a restore
 ---@param ms number
 ---@return string[][]?, phub.error?
 function Connection:run(statements, ms)

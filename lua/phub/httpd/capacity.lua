@@ -9,7 +9,7 @@ local RAISE_OPTION = "Restart the node with a higher --max-connections, or add n
 local RAISE_FILES = "Restart the node with a higher limit on open files (`ulimit -n`, or LimitNOFILE of systemd), " ..
   "or add nodes."
 
----@class phub.gateway.capacity
+---@class phub.httpd.capacity
 ---@field limit integer  connections
 ---@field private address string
 ---@field private files integer
@@ -22,7 +22,7 @@ Capacity.__index = Capacity
 
 ---@param address string
 ---@param max_connections integer
----@return phub.gateway.capacity
+---@return phub.httpd.capacity
 function Capacity.new(address, max_connections)
   local files = core.open_files_limit()
   local allowed = math.max(files - RESERVED_FILES, files // 2)

@@ -4,11 +4,11 @@ local schema = require "phub.internal.schema"
 
 local zones = {}
 
----@alias phub.cron.zone fun(time: integer): integer  the seconds by which local time is ahead at a time in UTC
+---@alias phub.time_zone fun(time: integer): integer  the seconds by which local time is ahead at a time in UTC
 
 local MAX_NAME, DAY = 64, 24 * 3600
 
----@type table<string, phub.cron.zone>
+---@type table<string, phub.time_zone>
 local opened = { UTC = function() return 0 end }
 
 -- Links since tzdata 2024b. Debian's tzdata.zi may define them as zones instead, whose files need tzdata-legacy.
@@ -23,7 +23,7 @@ local function is_portable(name) return name ~= "localtime" and name ~= "posixru
 
 ---@param name string
 ---@param quotes? fun(): boolean  whether a problem quotes the name
----@return phub.cron.zone?
+---@return phub.time_zone?
 ---@return string? problem
 function zones.open(name, quotes)
   quotes = quotes or core.errors_quote
@@ -44,7 +44,7 @@ end
 
 --- The first moment at which the zone's clocks show this time or a later one. So a time that they show twice is the
 --- first of the two, and one that they skip is the moment of the change.
----@param offset_at phub.cron.zone
+---@param offset_at phub.time_zone
 ---@param local_time integer
 ---@return integer
 function zones.reaches(offset_at, local_time)

@@ -8,18 +8,22 @@ local REASONS = {
   [503] = "Service Unavailable",
 }
 
----@class phub.gateway.socket : phub.gateway.sink
----@field owner? phub.gateway.connection  has taken the socket over from the process of its request, and closes it
----@field raw table  the userdata of lua/src/gateway/detached.c
+---@class phub.httpd.socket_owner
+---@field drain fun(self: any)  the server stops accepting
+---@field abort fun(self: any)  the server closes
+
+---@class phub.httpd.socket
+---@field owner? phub.httpd.socket_owner  has taken the socket over from the process of its request, and closes it
+---@field raw table  the userdata of lua/src/httpd/detached.c
 ---@field private timeout number  ms for which a write may make no progress
----@field private on_close? fun(socket: phub.gateway.socket)  nil once the socket is closed
+---@field private on_close? fun(socket: phub.httpd.socket)  nil once the socket is closed
 local Socket = { is_stream = true }
 Socket.__index = Socket
 
 ---@param raw table
 ---@param timeout number
----@param on_close fun(socket: phub.gateway.socket)
----@return phub.gateway.socket
+---@param on_close fun(socket: phub.httpd.socket)
+---@return phub.httpd.socket
 function Socket.new(raw, timeout, on_close)
   raw:set_timeout(timeout)
   return setmetatable({ raw = raw, timeout = timeout, on_close = on_close }, Socket)
@@ -58,7 +62,7 @@ function Socket:write(text)
   return sent == #text
 end
 
----@param reply phub.gateway.response
+---@param reply phub.httpd.response
 ---@return boolean
 function Socket:respond(reply)
   local lines = { ("HTTP/1.1 %d %s"):format(reply.status, REASONS[reply.status]) }

@@ -1,10 +1,10 @@
-/* The binding of net/tcp/httpd.h, for phub/gateway/server.lua alone. A request's handle is a light
+/* The binding of net/tcp/httpd.h, for phub/httpd/server.lua alone. A request's handle is a light
  * userdata, which that module passes to `reply` or `detach` at most once. */
 #include "net/tcp/httpd.h"
 
 #include <string.h>
 
-#include "gateway/gateway.h"
+#include "httpd/httpd.h"
 
 static const char *const httpd_name = "phub.httpd";
 
@@ -140,7 +140,7 @@ static void add_header(lua_State *L, ph_httpd_response *r, int name) {
   r->headers[r->header_count++][1] = lua_tostring(L, -1);
 }
 
-/* Reads the phub.gateway.file_part at `index`. [-0, +0] */
+/* Reads the phub.httpd.file_part at `index`. [-0, +0] */
 static ph_httpd_file check_file(lua_State *L, int index) {
   lua_getfield(L, index, "handle");
   lua_getfield(L, index, "offset");
@@ -261,7 +261,7 @@ static int httpd_start(lua_State *L) {
   return 1;
 }
 
-void lph_open_gateway(lph_ctx *ctx, lua_State *L) {
+void lph_open_httpd(lph_ctx *ctx, lua_State *L) {
   static const luaL_Reg functions[] = {{"httpd_start", httpd_start}, {NULL, NULL}};
   static const luaL_Reg methods[] = {{"take", httpd_take},
                                      {"read", httpd_read},
@@ -279,17 +279,5 @@ void lph_open_gateway(lph_ctx *ctx, lua_State *L) {
                                      {"__gc", httpd_close},
                                      {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
-  lph_setfuncs(ctx, L, lph_crypto_functions);
-  lph_setfuncs(ctx, L, lph_encoding_functions);
-  lph_setfuncs(ctx, L, lph_fingerprint_functions);
-  lph_setfuncs(ctx, L, lph_charset_functions);
-  lph_setfuncs(ctx, L, lph_frame_functions);
-  lph_setfuncs(ctx, L, lph_poll_set_functions);
-  lph_setfuncs(ctx, L, lph_system_functions);
-  lph_setfuncs(ctx, L, lph_target_functions);
-  luaL_newmetatable(L, httpd_name);
-  lph_setfuncs(ctx, L, methods);
-  lua_pushvalue(L, -1);
-  lua_setfield(L, -2, "__index");
-  lua_pop(L, 1);
+  lph_new_class(ctx, L, httpd_name, methods);
 }

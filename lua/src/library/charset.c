@@ -1,7 +1,7 @@
 /* Converts the text of forms and files to UTF-8, with the C library's iconv. */
 #include <iconv.h>
 
-#include "gateway/gateway.h"
+#include "library/library.h"
 
 enum { MAX_GROWTH = 4 }; /* bytes of UTF-8 for one byte of input */
 

@@ -1,19 +1,20 @@
 /* A further connection to a hub's PostgreSQL database. Each transaction runs in a thread of its
  * own, which makes a descriptor readable when it is done. */
+#include "storage/connection.h"
+
 #include <stdatomic.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/thread.h"
 #include "context/context.h"
-#include "find/find.h"
 #include "net/tcp/loop.h"
 #include "storage/backup.h"
 #include "storage/client.h"
 #include "storage/postgres/libpq.h"
 #include "wire/writer.h"
 
-#define CONNECTION "phub.find.connection"
+#define CONNECTION "phub.hub.connection"
 
 enum { STACK = 1 << 20, STATEMENTS = 2, STRINGS = 64 };
 
@@ -155,7 +156,7 @@ static int connection_receive(lua_State *L) {
   if (c->err) return lph_error(L, c->err, "the database has failed the query: %s", c->pg.why);
   if (ph_buf_size(&c->rows) > c->most_bytes) return lph_error(L, PH_ETOOLARGE, NULL);
   lua_newtable(L);
-  int err = lph_find_append(ctx, L, lua_gettop(L), &c->rows);
+  int err = lph_unpack_each(ctx, L, lua_gettop(L), &c->rows);
   return err ? lph_error(L, err, NULL) : 1;
 }
 
@@ -214,12 +215,12 @@ static int find_connect(lua_State *L) {
   return err ? lph_error(L, err, NULL) : 1;
 }
 
-void lph_open_find_connection(lph_ctx *ctx, lua_State *L) {
+void lph_open_connection(lph_ctx *ctx, lua_State *L) {
   static const luaL_Reg functions[] = {
       {"find_database", find_database}, {"find_connect", find_connect}, {NULL, NULL}};
   static const luaL_Reg methods[] = {
       {"send", connection_send},   {"receive", connection_receive}, {"backend", connection_backend},
       {"close", connection_close}, {"__gc", connection_close},      {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
-  lph_find_class(ctx, L, CONNECTION, methods);
+  lph_new_class(ctx, L, CONNECTION, methods);
 }

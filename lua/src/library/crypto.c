@@ -5,8 +5,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#include "gateway/gateway.h"
-#include "gateway/public_key.h"
+#include "library/library.h"
 
 static const unsigned char *check_bytes(lua_State *L, int arg, int *size) {
   size_t n;
@@ -101,7 +100,5 @@ const luaL_Reg lph_crypto_functions[] = {{"digest", digest},
                                          {"hmac_sha256", hmac_sha256},
                                          {"random_bytes", random_bytes},
                                          {"scrypt", scrypt},
-                                         {"public_key", lph_public_key},
-                                         {"verify_signature", lph_verify_signature},
                                          {"equals_secret", equals_secret},
                                          {NULL, NULL}};
