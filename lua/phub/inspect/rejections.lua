@@ -28,7 +28,7 @@ local FAULTS = {
 }
 
 ---@param reason any
----@return string  empty, or begins with a colon
+---@return string # empty, or begins with a colon
 function rejections.error_text(reason)
   if reason == nil then return "" end
   return ": " .. core.text(reason):gsub("%s*stack traceback:.*", ""):gsub("%s*\n%s*", " ")
@@ -45,7 +45,7 @@ local function is_program_frame(frame) return frame.is_program end
 --- Where the code of a child that starts or runs on this node is at the moment.
 ---@param hub phub.hub
 ---@param id string
----@return string  empty, or " (at FILE:LINE)"
+---@return string # empty, or " (at FILE:LINE)"
 function rejections.place(hub, id)
   local names = stacks.names()
   local at = core.undisturbed(function()

@@ -162,7 +162,9 @@ end
 -- hub, and has started another.
 ---@param hint phub.trial.hint
 ---@return boolean
-local function is_dropped(hint) return hint.is_static and core.hubs()[1] ~= nil and not readiness.is_starting() end
+local function is_dropped(hint)
+  return hint.is_static == true and core.hubs()[1] ~= nil and not readiness.is_starting()
+end
 
 ---@return table<string, phub.trial.hint>
 local function find_missing_hubs()
@@ -273,7 +275,7 @@ local function add_hub(answer, hub)
   local waits_for = is_opening and "its first children"
   for _, verdict in ipairs(verdicts) do
     local text = verdict.outcome ~= "passed" and ("hub %s: %s: %s"):format(hub.hub_id, name_function(verdict),
-      explain(hub, verdict))
+      explain(hub, verdict)) or nil
     if verdict.outcome == "pending" then
       waits_for = "a child of " .. name_function(verdict) .. " to come up and stay up"
     elseif stops_deploy(verdict) then
