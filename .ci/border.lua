@@ -4,10 +4,8 @@ local border = {}
 
 -- The application layer. All other files belong to hubs, and may not use these.
 border.APPLICATION = {
-  "limits", "once", "http", "find", "crypto", "rows", "cron", "trace", "sql", "actor", "gateway",
-
-  "inspect/application", "inspect/backlogs", "inspect/erased", "inspect/key_holders", "inspect/recent_errors",
-  "inspect/stuck", "inspect/suspended", "inspect/tasks", "inspect/undeclared_types",
+  "limits", "once", "http", "find", "crypto", "rows", "cron", "trace", "sql", "actor", "gateway", "operator",
+  "app/in_use",
 
   "testing/actors", "testing/declarations", "testing/deploy", "testing/gateway", "testing/history", "testing/http",
   "testing/simulation", "testing/sql", "testing/watch",
@@ -32,21 +30,7 @@ border.CROSSINGS = {
   ["command/restore/init"] = "command.restore.actors command.restore.pending",
   ["command/state/init"] = "command.state.migrate command.state.rows find.catalog",
   ["command/state/json"] = "command.state.rows",
-  ["command/why"] = "find.catalog inspect.stuck",
-  ["inspect/answers"] = "find find.indexes find.scan inspect.erased inspect.suspended inspect.tasks once",
-  ["inspect/control"] = "inspect.stuck",
-  ["inspect/identity"] = "find.catalog",
-  ["inspect/measure"] = "find.catalog",
-  ["inspect/memory"] = "find.catalog inspect.application",
-  ["inspect/metrics"] = "inspect.stuck inspect.tasks",
-  ["inspect/overview"] = "inspect.application",
-  ["inspect/problem_kinds"] = "find.catalog inspect.application inspect.backlogs inspect.key_holders",
-  ["inspect/problems"] = "inspect.recent_errors inspect.stuck inspect.tasks inspect.undeclared_types",
-  ["inspect/processes/activity"] = "once",
-  ["inspect/processes/report"] = "once",
-  ["inspect/prometheus"] = "inspect.application",
-  ["inspect/verification"] = "once",
-  ["inspect/why"] = "inspect.stuck inspect.tasks",
+  ["command/why"] = "find.catalog operator.stuck",
   ["testing/agent"] = "once testing.http testing.sql",
   ["testing/cluster"] = [[
     testing.actors testing.deploy testing.gateway testing.history testing.http testing.sql testing.watch]],

@@ -24,6 +24,7 @@ local LAYERS = {
   { "http", "find", "crypto", "rows", "cron" },
   { "backup" },
   { "inspect" },
+  { "operator" },
   { "trace" },
   { "sql" },
   { "node", "init" },

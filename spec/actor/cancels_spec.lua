@@ -178,7 +178,7 @@ describe("a cancel", function()
     w:restart "kill"
     w:sleep(2000)
     assert.equal("ignored_cancel", problem().kind)
-    assert(w.node:run(function(id) return require "phub.inspect.stuck".abandon("actors", id) end, problem().child))
+    assert(w.node:run(function(id) return require "phub.operator.stuck".abandon("actors", id) end, problem().child))
     w:sleep(30000)
     assert.same({ "" }, { w:tasks(), problem() })
   end)

@@ -54,7 +54,7 @@ describe("an observer of actors", function()
       end
       for _, how in ipairs { "ok", "ok", "return", "raise", "fail" } do puppet:try(how) end
       for name in ("one two"):gmatch "%a+" do require "phub".call("actors", "puppet:p", { name, n = 1 }) end
-      for _, method in ipairs(require "phub.inspect.application".methods) do counts[method.method] = method.outcomes end
+      for _, method in ipairs(require "phub.operator.metrics".methods) do counts[method.method] = method.outcomes end
       return counts
     end)
     assert.same({ ok = 2, refused = 3, failed = 1, suspended = 0 }, counts.try)

@@ -189,7 +189,7 @@ describe("a repair", function()
       phub.process.monitor(phub.get_pid("actors", "box:a"))
       assert(phub.process.receive(5000))
       for _ = 1, 20 do
-        seen[#require "phub.inspect.stuck".children()] = true
+        seen[#require "phub.operator.stuck".children()] = true
         phub.process.sleep(0)
       end
       return seen

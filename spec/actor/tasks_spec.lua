@@ -70,7 +70,7 @@ function Scene:crash()
 end
 
 function Scene:abandon(id)
-  assert(self.node:run(function() return require "phub.inspect.stuck".abandon("actors", id) end))
+  assert(self.node:run(function() return require "phub.operator.stuck".abandon("actors", id) end))
   self.cluster:sleep(1000)
 end
 

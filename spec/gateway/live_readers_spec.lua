@@ -192,7 +192,7 @@ describe("a costly reader", function()
   it("counts for its actor in a profile", function()
     local cluster <close> = live.cluster()
     local spent = cluster[1]:run(function()
-      local cpu_shares, streams = require "phub.inspect.cpu_shares", require "phub.testing.watch"
+      local cpu_shares, streams = require "phub.operator.cpu_shares", require "phub.testing.watch"
       local _ <close> = cpu_shares.begin()
       streams.open(-1, { actor = "/project/a/slow?ms=0&loops=2000000", user = "ann" })
       streams.collect(-1, 5000)

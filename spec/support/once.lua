@@ -134,7 +134,7 @@ function Cluster:why(id)
   end)
   for _, node in ipairs(self) do
     if node.name == holder then
-      return node:run(function() return require "phub.inspect.stuck".status(phub.get_pid("h", id)) or {} end), text
+      return node:run(function() return require "phub.operator.stuck".status(phub.get_pid("h", id)) or {} end), text
     end
   end
   return text and {}, text
@@ -153,7 +153,9 @@ function Cluster:crash(id)
   end)
 end
 
-function Cluster:abandon(id) return self[1]:run(function() return require "phub.inspect.control".abandon(id) end) end
+function Cluster:abandon(id)
+  return self[1]:run(function() return require "phub.peer.ask".answer { "abandon", id } end)
+end
 
 function Cluster:logged(text)
   local log = self:log()

@@ -1,5 +1,6 @@
 -- The node's side of what only `phub console` asks: the declared types, and the counters of all nodes.
 local actor_limits = require "phub.actor.limits"
+local metrics = require "phub.operator.metrics"
 local node_overview = require "phub.inspect.overview"
 local registry = require "phub.actor.base.registry"
 local signature = require "phub.internal.signature"
@@ -42,6 +43,7 @@ end
 
 function QUESTIONS.counters_here()
   local counters = node_overview.counters_here()
+  counters.methods = metrics.methods
   counters.limits = actor_limits.list()
   return counters
 end

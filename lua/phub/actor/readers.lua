@@ -9,7 +9,7 @@
 -- woken.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
-local cpu_shares = require "phub.inspect.cpu_shares"
+local cpu_shares = require "phub.operator.cpu_shares"
 local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
 local format = require "phub.rows.format"

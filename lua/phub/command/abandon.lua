@@ -2,7 +2,7 @@ local bulk = require "phub.command.base.bulk"
 local causes = require "phub.internal.causes"
 local command = require "phub.command"
 local out = require "phub.command.base.print"
-local stuck = require "phub.inspect.stuck"
+local stuck = require "phub.operator.stuck"
 local suspended = require "phub.command.suspended"
 
 local WAIT_MS = 15000

@@ -2,7 +2,7 @@ local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.base.print"
-local stuck = require "phub.inspect.stuck"
+local stuck = require "phub.operator.stuck"
 local why = require "phub.inspect.why"
 
 local ENDED = "E" -- the record of a child that stays only for its keys or messages

@@ -1,5 +1,7 @@
 -- The actor types that queries can ask for. phub.actor, which lies above this layer, supplies them.
-local catalog = { HUB = "actors" }
+local actor_names = require "phub.internal.actor_names"
+
+local catalog = { HUB = actor_names.HUB }
 
 --- The declared types, sorted by name: none in a program without actors.
 ---@type fun(): phub.actor.definition[]

@@ -12,9 +12,9 @@
 --   limits/        admission.lua, with budgets and overload; turns.lua shares the CPU
 require "phub.internal.lua_version"
 local admission = require "phub.gateway.limits.admission"
-local application = require "phub.inspect.application"
 local callable = require "phub.internal.callable"
 local core = require "phub.core"
+local in_use = require "phub.app.in_use"
 local leaving = require "phub.internal.leaving"
 local oidc = require "phub.gateway.auth.oidc"
 local once = require "phub.once"
@@ -38,17 +38,19 @@ local TRUST_NEEDS_SECRET = "gateway.trust needs a secret in " .. VARIABLE
 
 local running = {} ---@type table<phub.httpd.server, phub.gateway.config>
 
-function application.connection_bytes()
+local function connection_bytes()
   local bytes = 0
   for server, config in pairs(running) do bytes = bytes + service.memory(server, config.budgets) end
   return bytes
 end
 
-function application.find_full_gateways()
+local function find_problems()
   local findings = {}
   for server, config in pairs(running) do findings[#findings + 1] = server:problem(config.budgets:is_full()) end
   return findings
 end
+
+in_use.gateways = { memory = connection_bytes, problems = find_problems }
 
 --- Validates the options of `start`, and starts nothing.
 ---@param options phub.gateway.options

@@ -5,10 +5,10 @@ local ask = require "phub.peer.ask"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
+local extension = require "phub.inspect.extension"
 local problems = require "phub.inspect.problems"
 local rejections = require "phub.inspect.rejections"
 local states = require "phub.hub.states"
-local tasks = require "phub.inspect.tasks"
 local trial = require "phub.inspect.trial"
 local watch = require "phub.inspect.watch"
 local why = require "phub.inspect.why"
@@ -111,11 +111,14 @@ function inspect.status(timeout)
   nodes[#nodes + 1] = core.node_self()
   table.sort(nodes)
   for i, hub in ipairs(hubs_of()) do hubs[i] = hub_status(hub) end
-  local found, errors, zones
-  if timeout then found, errors, zones = problems.all(hubs, timeout) end
-  return { node = core.node_self(), address = core.node_address(), version = core.version, nodes = nodes, hubs = hubs,
-    problems = found, zones = zones, errors = errors and errors[1] and errors, tasks = timeout and tasks.count(),
-    links = timeout and links_to(nodes) }
+  local status = { node = core.node_self(), address = core.node_address(), version = core.version, nodes = nodes,
+    hubs = hubs }
+  if not timeout then return status end
+  local reports
+  status.problems, reports, status.zones = problems.all(hubs, timeout)
+  extension.add_to_status(status, reports)
+  status.links = links_to(nodes)
+  return status
 end
 
 --- Calls each(ids, place) for some children at a time, in no order. They have no table each, as there may be a million.
@@ -240,9 +243,6 @@ local questions = {
   problems_here = function(_, its_hubs) return problems.report_for(its_hubs) end,
   trial = function(_, ignored) return trial.press(ignored or {}) end,
   trial_hints = function(_, name) return require "phub.inspect.trial_hints".for_node(name) end,
-  suspensions = function(_, node, list) return require "phub.once".receive_suspensions(node, list) end,
-  suspended = function(say, filter) return require "phub.inspect.suspended".all(say, filter or {}) end,
-  suspended_here = function(...) return require "phub.inspect.suspended".here(...) end,
   children = function(say, filter) return inspect.children(filter, say) end,
   why = function(_, id, hub_id) return inspect.why(id, hub_id) end,
   traces = function(_, id, hub_id) return inspect.traces(id, hub_id) end,
@@ -251,9 +251,6 @@ local questions = {
   transfers_here = function(_, hub_id, id)
     return { transfers = core.hub_transfers(hub_id), caches = core.hub_cache_holders(hub_id, id) }
   end,
-  once = function(_, ...) return require "phub.once".answer(...) end,
-  count_tasks = function() return tasks.count_here() end,
-  list_tasks = function(_, owner) return tasks.list_here(owner) end,
   row_problem = function(_, hub_id, id) return core.row_problem(hub_id, id) or false end,
   missed = function(_, hub_id) return existence.missed(hub_id) end,
   knows_of = function(_, hub_id, time) return require "phub.hub.storage".knows_of(hub_id, time) end,
@@ -281,15 +278,7 @@ local questions = {
   stored = function(_, filter, ms) return require "phub.inspect.stored".all(filter, ms) end,
   ended_here = list_ended,
   ended = function(say, hub_id, ms) return ask.all({ "ended_here", hub_id }, ms, say) and true end,
-  forget_erased = function(_, hub_id, id) return require "phub.inspect.erased".forget(hub_id, id) end,
   profile = function(say, name, ...) return require "phub.inspect.profile"[name](say, ...) end,
-  find = function(_, ...) return require "phub.find".execute(...) end,
-  count = function(_, ...) return require "phub.find".execute(...) end,
-  actor_version = function(_, name) return require "phub.find".version(name) end,
-  actor_fields = function(_, name) return require "phub.find".declared_fields(name) end,
-  build_indexes = function(_, drops) return require "phub.find.indexes".build(drops) end,
-  find_here = function(_, ...) return require "phub.find.scan".here(...) end,
-  count_here = function(_, ...) return require "phub.find.scan".here(...) end,
   verify = function(_, ...) return require "phub.inspect.verification".all(...) end,
   verify_here = function(_, ...) return require "phub.inspect.verification".here(...) end,
   backup = function(...) return require "phub.backup.node"(...) end,
@@ -307,6 +296,7 @@ local questions = {
 for name, fn in pairs(require "phub.inspect.control") do
   questions[name] = function(_, ...) return fn(...) end
 end
+for name, handler in pairs(extension.questions) do questions[name] = handler end
 
 -- What every node answers. The layers above add their questions with ask.handle.
 inspect.questions = questions

@@ -2,8 +2,8 @@
 --
 -- The id is that of the stored actors. A cluster draws it when it is founded, also from a backup. A database derives it
 -- from its hub and from phub.place. A copy of the files keeps the id, but has another location.
+local actor_names = require "phub.internal.actor_names"
 local ask = require "phub.peer.ask"
-local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 
 local identity = {}
@@ -14,7 +14,7 @@ local identity = {}
 ---@field location? string  a digest of the answering node's directory or database server
 ---@field member_locations? string[]  the same for the other members that have answered
 
-local HUB = catalog.HUB
+local HUB = actor_names.HUB
 local MEMBER_MS = 1000
 
 ---@param text string

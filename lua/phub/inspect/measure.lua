@@ -1,7 +1,6 @@
 -- Which children keep a node busy, and which are large.
-local catalog = require "phub.find.catalog"
 local core = require "phub.core"
-local cpu_shares = require "phub.inspect.cpu_shares"
+local extension = require "phub.inspect.extension"
 local inspect = require "phub.inspect.answers"
 local mailboxes = require "phub.inspect.processes.mailboxes"
 local memory = require "phub.inspect.memory"
@@ -20,6 +19,12 @@ local SLICE_MS = 1    -- after which others have their turn
 ---@field busy? number  how much of a core it uses now, 1 at most
 ---@field memory? integer  about how many bytes it holds
 ---@field mailbox integer  messages that it has not read
+
+---@alias phub.measure.subject phub.pid|{ hub: string, id: string }  the second if a child has no process here
+
+---@class phub.measure.meter  of the time that children use outside their own processes; to be closed
+---@field begin_sample fun(self): fun(before: table<phub.pid, number>): table<phub.measure.subject, number>
+---@field owner_of fun(self, pid: phub.pid): phub.measure.subject?  for which that process works
 
 -- Calls fn(pid, i) for each of them.
 local function each(pids, fn)
@@ -71,36 +76,21 @@ function ways.memory(filter, keep)
   for _, hub in ipairs(inspect.hubs(filter.hub) or {}) do weigh_hub(hub, filter.tag, keep) end
 end
 
--- The ms of actors outside their living processes, by id.
-local function shares_since(totals, exited, before)
-  local shares = cpu_shares.totals()
-  for id, ms in pairs(totals) do shares[id] = shares[id] - ms end
-  for pid, run in pairs(cpu_shares.exited()) do
-    if not exited[pid] then shares[run.id] = (shares[run.id] or 0) + math.max(run.busy - (before[pid] or 0), 0) end
-  end
-  return shares
-end
-
-local function subject_of(id)
-  local pid = core.get_pid(catalog.HUB, id)
-  return pid and core.busy(pid) and pid or id
-end
-
 -- Both rounds take about as long, so each child is watched from the beginning of one to that of the other.
----@return table<phub.pid|string, number>  ms; an actor without a process here has its id
+---@param meter? phub.measure.meter
+---@return table<phub.measure.subject, number>  ms
 ---@return number  the sample's length
-local function sample(filter, has_actors)
+local function sample(filter, meter)
   local before, used, began = {}, {}, core.now()
-  local totals, exited = cpu_shares.totals(), cpu_shares.exited()
+  local read_shares = meter and meter:begin_sample()
   each(inspect.pids(filter) or {}, function(pid) before[pid] = core.busy(pid) end)
   core.sleep(math.max(0, began + SAMPLE_MS - core.now()))
   local length = core.now() - began
-  for id, ms in pairs(has_actors and shares_since(totals, exited, before) or {}) do used[subject_of(id)] = ms end
+  if read_shares then used = read_shares(before) end
   each(inspect.pids(filter) or {}, function(pid)
     local ms = (core.busy(pid) or 0) - (before[pid] or 0)
     if ms <= 0 then return end
-    local owner = cpu_shares.owner_of(pid)
-    local subject = owner and subject_of(owner) or pid
+    local subject = meter and meter:owner_of(pid) or pid
     used[subject] = (used[subject] or 0) + ms
   end)
   return used, length
@@ -110,23 +100,21 @@ local function node_busy_ms() return core.counters().busy_seconds_total * 1000 e
 
 -- A reader or a view that began before the measurement is not seen, and may outlast a sample.
 function ways.busy(filter, keep)
-  local _ <close> = cpu_shares.begin()
-  local has_actors = not filter.tag and (filter.hub or catalog.HUB) == catalog.HUB and core.is_alive(catalog.HUB)
+  local meter <close> = extension.open_meter(filter)
   local deadline = core.now() + RETRY_MS
   local used, length
   repeat
     local before = node_busy_ms()
-    used, length = sample(filter, has_actors)
+    used, length = sample(filter, meter)
     local unexplained = node_busy_ms() - before
     for _, ms in pairs(used) do unexplained = unexplained - ms end
-  until not has_actors or unexplained < length / 4 or core.now() + length > deadline
+  until not meter or unexplained < length / 4 or core.now() + length > deadline
   for subject, ms in pairs(used) do
-    local child = type(subject) == "string" and { hub = catalog.HUB, id = subject }
-    if ms > 0 then keep(math.min(1, ms / length), child or subject) end
+    if ms > 0 then keep(math.min(1, ms / length), subject) end
   end
 end
 
----@param subject phub.pid|{ hub: string, id: string }
+---@param subject phub.measure.subject
 ---@return { child: { hub: string, id: string }?, mailbox: integer }?
 local function info_of(subject)
   if type(subject) == "table" then return { child = subject, mailbox = 0 } end

@@ -1,8 +1,8 @@
 -- What takes this node's memory. All sizes are estimates in bytes, which are worked out on request.
-local application = require "phub.inspect.application"
-local catalog = require "phub.find.catalog"
+local actor_names = require "phub.internal.actor_names"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
+local extension = require "phub.inspect.extension"
 local sizes = require "phub.inspect.processes.sizes"
 local metrics = require "phub.inspect.metrics"
 local sorted_keys = require "phub.internal.sorted_keys"
@@ -20,6 +20,12 @@ local PARTS = { "states", "rows", "keys", "journals" }
 ---@field rows integer
 ---@field keys integer
 ---@field journals integer
+
+---@class phub.memory.contents  of a process
+---@field shared? table  belongs to no single process
+---@field rows? table[]
+---@field journals? table[]
+---@field owner? string
 
 ---@class phub.memory.group
 ---@field hub string
@@ -50,21 +56,15 @@ local function split_off(child, part, tables, shared)
 end
 
 ---@param child phub.memory.child
----@param is_actor boolean
+---@param hub_id string
 ---@param shared table<table, true>  not counted
-local function add_process(child, is_actor, shared)
-  local instance = core.once_instance(child.pid)
-  local actor = is_actor and instance and type(instance.state) == "table" and instance.state or {}
-  if actor.def then shared[actor.def] = true end
+local function add_process(child, hub_id, shared)
+  local contents = extension.contents_of(child.pid, hub_id) or {}
+  if contents.shared then shared[contents.shared] = true end
   child.states = child.states + (sizes.of(child.pid, shared) or 0) + #(core.once_saved_state(child.pid) or "")
-  if actor.store then split_off(child, "rows", { actor.store }, shared) end
-  if actor.def then child.owner = instance.host.owner_of(actor) end
-  if instance and instance.journal then
-    local tables = { instance.journal, instance.run }
-    -- During a replay, the stack refers to the entries too.
-    for _, entry in pairs(instance.journal.entries) do table.insert(tables, entry) end
-    split_off(child, "journals", tables, shared)
-  end
+  if contents.rows then split_off(child, "rows", contents.rows, shared) end
+  if contents.journals then split_off(child, "journals", contents.journals, shared) end
+  child.owner = contents.owner
 end
 
 --- Calls fn for each child of which this node has a process or a copy.
@@ -77,7 +77,7 @@ function memory.each_child(hub, tag, fn)
     local children = {}
     local next_part = core.memory_page(hub, part, children, nil, tag)
     for _, child in ipairs(children) do
-      if child.pid then add_process(child, hub.hub_id == catalog.HUB, shared) end
+      if child.pid then add_process(child, hub.hub_id, shared) end
       fn(child, child.states + child.rows + child.keys + child.journals)
       if core.now() - since > SLICE_MS then
         core.yield()
@@ -93,7 +93,7 @@ end
 local function add_groups(hub, groups)
   local by_type = {}
   memory.each_child(hub, nil, function(child, total)
-    local name = hub.hub_id == catalog.HUB and child.id:match "^([^:]*):" or false
+    local name = hub.hub_id == actor_names.HUB and child.id:match "^([^:]*):" or false
     local owner = name and (name:match "^_task%.(.*)" or name:match "^_map$")
     name = owner or name
     local group = by_type[name]
@@ -117,7 +117,7 @@ function memory.here()
   local groups = {}
   for _, hub in ipairs(core.hubs()) do add_groups(hub, groups) end
   table.sort(groups, function(a, b) return a.total > b.total end)
-  local connections = application.connection_bytes()
+  local connections = extension.connection_bytes()
   local known = connections
   for _, group in ipairs(groups) do known = known + group.total end
   local total = math.max(metrics.read().memory_bytes, known)

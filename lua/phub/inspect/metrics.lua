@@ -1,8 +1,7 @@
 -- phub.metrics: what this node does, in numbers.
 local core = require "phub.core"
+local extension = require "phub.inspect.extension"
 local resources = require "phub.inspect.resources"
-local stuck = require "phub.inspect.stuck"
-local tasks = require "phub.inspect.tasks"
 
 local metrics = {}
 
@@ -58,8 +57,8 @@ local metrics = {}
 ---@field call_errors table<string, integer>  by code
 ---@field commits phub.histogram
 
---- Name, type and meaning of each number of `read`.
-metrics.TOTALS = {
+-- Those of the application layer stand between the two lists.
+local FIRST_TOTALS = {
   { "nodes", "gauge", "Nodes in view, this one included." },
   { "hubs", "gauge", "Hubs of this node." },
   { "partitioned_hubs", "gauge", "Those of them that have no quorum, so that their children do not run here." },
@@ -68,13 +67,8 @@ metrics.TOTALS = {
   { "children", "gauge", "Children that should run in these hubs, on any node." },
   { "local_children", "gauge", "Those of them that this node runs or is about to start." },
   { "waiting_children", "gauge", "Those of them that have failed and wait for their next start." },
-  { "suspended_children", "gauge",
-    "Children of this node with exactly_once whose callback has failed and is retried." },
-  { "failing_casts", "gauge", "Casts of this node's children with exactly_once that have failed and are retried." },
-  { "oldest_callback_seconds", "gauge",
-    "Age of the oldest running method of an actor, or callback with exactly_once or a key, on this node." },
-  { "tasks", "gauge", "Tasks of actors, and items of their maps, that are under way on this node." },
-  { "waiting_tasks", "gauge", "Those of them that sleep, or wait for a map, a permit or a retry." },
+}
+local LAST_TOTALS = {
   { "child_restarts_total", "counter", "Children of this node that have ended and were to start again." },
   { "child_moves_total", "counter", "Children that have come to this node after they had run on another one." },
   { "processes", "gauge", "Processes of this node." },
@@ -91,6 +85,16 @@ metrics.TOTALS = {
   { "log_errors_total", "counter", "Errors in the log." },
   { "log_warnings_total", "counter", "Warnings in the log." },
 }
+
+--- Name, type and meaning of each number of `read`.
+---@return string[][]
+function metrics.totals()
+  local totals = {}
+  for _, list in ipairs { FIRST_TOTALS, extension.totals, LAST_TOTALS } do
+    table.move(list, 1, #list, #totals + 1, totals)
+  end
+  return totals
+end
 
 --- The statistics of this node's hubs, in the order of their ids.
 ---@return phub.hub_stats[]
@@ -111,11 +115,7 @@ function metrics.read()
     if stats.storage_failing then values.failing_storages = values.failing_storages + 1 end
     values.missing_nodes = values.missing_nodes + stats.missing_nodes
   end
-  values.suspended_children, values.failing_casts = stuck.count()
-  local oldest = stuck.running()[1]
-  values.oldest_callback_seconds = oldest and oldest.ms / 1000 or 0
-  local counts = tasks.count_here()
-  values.tasks, values.waiting_tasks = counts.running + counts.waiting + counts.suspended, counts.waiting
+  extension.add_totals(values)
   values.cpu_seconds_total = os.clock()
   values.key_memory_bytes, values.keys = core.key_memory()
   values.memory_bytes = resources.resident()

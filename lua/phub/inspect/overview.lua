@@ -1,5 +1,4 @@
--- The counters of all nodes, for the console's overview. phub.actor adds its types and limits.
-local application = require "phub.inspect.application"
+-- The counters of all nodes, for the console's overview. phub.actor adds its types, methods and limits.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local metrics = require "phub.inspect.metrics"
@@ -15,8 +14,8 @@ function overview.types() return {} end
 
 ---@return table
 function overview.counters_here()
-  return { at = core.now(), version = core.version, metrics = metrics.read(), methods = application.methods,
-    limits = {}, incarnation = INCARNATION }
+  return { at = core.now(), version = core.version, metrics = metrics.read(), methods = {}, limits = {},
+    incarnation = INCARNATION }
 end
 
 ---@return table<string, table>  by node

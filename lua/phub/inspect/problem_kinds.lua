@@ -1,13 +1,9 @@
 -- Everything that can be wrong with a hub on a node, and what an operator does about it. Causes precede their effects.
 -- A new entry here appears in `phub status`, in the console and in the alerts, and needs a row in the manual.
-local application = require "phub.inspect.application"
-local backlogs = require "phub.inspect.backlogs"
-local catalog = require "phub.find.catalog"
+-- The application layer inserts its kinds after some of these.
 local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
-local groups = require "phub.inspect.groups"
-local key_holders = require "phub.inspect.key_holders"
-local key_memory = require "phub.internal.key_memory"
+local extension = require "phub.inspect.extension"
 local link_problems = require "phub.inspect.link_problems"
 local readiness = require "phub.hub.readiness"
 local rejections = require "phub.inspect.rejections"
@@ -18,17 +14,10 @@ local transfers = require "phub.inspect.transfers"
 local trial = require "phub.inspect.trial"
 local zone_problems = require "phub.inspect.zone_problems"
 
----@class phub.problem.facts : phub.hub_stats
+---@class (partial) phub.problem.facts : phub.hub_stats
 ---@field is_first_hub boolean  this hub reports the problems of the whole OS process
 ---@field waiting table<string, integer>  children without an instance, by reason
----@field suspended phub.once.stuck[]  children on this node
----@field failing_senders phub.once.stuck[]  likewise, those with a failing cast
----@field backlogged phub.once.stuck[]  likewise, those whose outbox is at least half full
----@field unrestored { id: string, sender: string }[]  ruined and stopped actors, each with a child that waits for it
----@field ignoring_cancel string[]  ids of cancelled tasks that keep running into the fence
----@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
 ---@field missed_point? integer  when the next point of an archive was due, in seconds since 1970
----@field undeclared table<string, string>  the id of one actor of each stored type that no node declares
 
 ---@class phub.problem.finding
 ---@field text string  follows "hub ID: "
@@ -48,10 +37,8 @@ local zone_problems = require "phub.inspect.zone_problems"
 ---@field only_asked_node? true  `phub ready` ignores it on other nodes than the one that it asks
 ---@field find fun(facts: phub.problem.facts, report: fun(finding: phub.problem.finding))
 
-local NAMED_CHILDREN, NAMED_CAUSES = 10, 20
+local NAMED_CHILDREN = 10
 
-local SHORTEN_KEYS = "Have callers send a shorter `Phub-Key-Lifetime` (in Lua: `key_lifetime`). If the node has the " ..
-  "memory, restart it with a higher --max-key-memory."
 local FULL_ADVICE = "Enlarge the disk or free some space, because no idempotency key expires meanwhile. " ..
   "`phub ps --stored` shows what fills it. Against stored replies, return less from keyed calls, or shorten the " ..
   "keys' lifetime."
@@ -114,45 +101,12 @@ local function report_blockage(report, kind, blockage)
   report { text = blockage.text, advice = blockage.advice, count = math.max(blockage.nodes, 1) }
 end
 
----@param report fun(finding: phub.problem.finding)
----@param ids string[]
----@param one string  what is said of one child
----@param several string
-local function report_children(report, ids, one, several)
-  for i = 1, math.min(#ids, NAMED_CHILDREN) do report { text = ids[i] .. " " .. one, child = ids[i] } end
-  local rest = #ids - NAMED_CHILDREN
-  if rest > 0 then report { text = counted(rest, "more child " .. one, "more children " .. several), count = rest } end
-end
-
--- Reports actors by cause, and returns the ids of the other children, whose callbacks have no names.
----@param report fun(finding: phub.problem.finding)
----@param kind string
----@param children phub.once.stuck[]
----@param field "cause"|"cast_cause"
----@return string[]
-local function report_groups(report, kind, children, field)
-  local by_key, is_reported, others = {}, {}, {}
-  for _, child in ipairs(children) do
-    local cause = child[field]
-    if cause and cause.what ~= "callback" then groups.add(by_key, child.id, cause) end
-  end
-  for rank, group in ipairs(groups.sorted(by_key)) do
-    if rank > NAMED_CAUSES then break end
-    is_reported[group.cause.key] = true
-    report { text = groups.text(kind, group), count = group.count, cause = group.cause, example = group.example }
-  end
-  for _, child in ipairs(children) do
-    if not (child[field] and is_reported[child[field].key]) then table.insert(others, child.id) end
-  end
-  return others
-end
-
 ---@param facts phub.problem.facts
 ---@return boolean
 local function has_lost_database(facts) return select(2, core.hub_database(facts.hub)) == true end
 
 ---@type phub.problem.kind[]
-return {
+local OF_HUBS = {
   {
     name = "restore", severity = "critical",
     advice = RESTORE_ALL,
@@ -339,46 +293,8 @@ return {
   zone_problems.same_zone,
   zone_problems.zone_majority,
   zone_problems.zone_needed,
-  {
-    name = "keys_refused", severity = "critical", allows_stop = true,
-    advice = SHORTEN_KEYS,
-    find = function(facts, report)
-      local text = key_memory.is_full() and key_holders.describe(facts.hub)
-      if text then report { text = "refuses new keys, because " .. text } end
-    end,
-  },
-  {
-    name = "many_keys", severity = "warning", allows_stop = true,
-    advice = SHORTEN_KEYS,
-    find = function(facts, report)
-      if key_memory.is_full() or not key_memory.is_high() then return end
-      local text = key_holders.describe(facts.hub)
-      if text then report { text = text } end
-    end,
-  },
   resources.low_memory,
   resources.offload_full,
-  resources.sql_pool_full,
-  {
-    name = "gateway_full", severity = "critical", allows_stop = true,
-    advice = "Raise the gateway's limit, or add nodes.",
-    find = function(facts, report)
-      if facts.hub.hub_id ~= catalog.HUB then return end
-      for _, finding in ipairs(application.find_full_gateways()) do report(finding) end
-    end,
-  },
-  {
-    name = "undeclared_type", severity = "warning", is_shared = true, allows_stop = true,
-    advice = "Deploy code that declares the type. Remove a declaration only after all its actors are deleted.",
-    find = function(facts, report)
-      local names = sorted_keys(facts.undeclared)
-      if not names[1] then return end
-      local example = facts.undeclared[names[1]]
-      local text = "no node declares the type%s %s, so stored actors such as %s cannot run"
-      report { text = text:format(names[2] and "s" or "", table.concat(names, ", "), example), count = #names,
-        child = example }
-    end,
-  },
   {
     name = "no_majority_rule", severity = "warning", allows_stop = true,
     find = function(facts, report) report_blockage(report, "no_majority_rule", facts.switch_blockage) end,
@@ -420,36 +336,6 @@ return {
     end,
   },
   {
-    name = "suspended", severity = "critical", allows_stop = true,
-    advice = "`phub ps --suspended` lists all, and `phub why ID` explains one. Remove the cause, or give the " ..
-      "callback up with `phub abandon ID`.",
-    find = function(facts, report)
-      local others = report_groups(report, "suspended", facts.suspended, "cause")
-      report_children(report, others, "is suspended", "are suspended")
-    end,
-  },
-  {
-    name = "awaiting_restore", severity = "critical", allows_stop = true,
-    advice = "Bring the actor back with `phub restore FILE --only ID`. To go on with a fresh state instead, call a " ..
-      "method that creates it: `phub call ID METHOD`.",
-    find = function(facts, report)
-      local text = "%s was ruined and stopped, and messages wait for its restore (for example from %s)"
-      for _, target in ipairs(facts.unrestored) do
-        report { text = text:format(target.id, target.sender), child = target.id }
-      end
-    end,
-  },
-  {
-    name = "failing_casts", severity = "critical", allows_stop = true,
-    advice = "`phub why ID` shows the error. Remove its cause, or give the cast up with `phub abandon ID`.",
-    find = function(facts, report)
-      local others = report_groups(report, "failing_casts", facts.failing_senders, "cast_cause")
-      report_children(report, others, "has a failing cast", "have a failing cast")
-    end,
-  },
-  backlogs.full_outbox,
-  backlogs.long_outbox,
-  {
     name = "late_archive", severity = "warning", is_shared = true, allows_stop = true,
     advice = "Read the log of `phub backup --archive`. If you have stopped it for good, run `phub archive retire`.",
     find = function(facts, report)
@@ -457,20 +343,13 @@ return {
       report { text = "its archive is late: a point was due by " .. timestamp.utc(facts.missed_point * 1000) }
     end,
   },
-  {
-    name = "ignored_cancel", severity = "warning", allows_stop = true,
-    advice = "End the task with `phub abandon ID`. Its code should not retry after the error `cancelled`.",
-    find = function(facts, report)
-      report_children(report, facts.ignoring_cancel, "was cancelled, but keeps calling its owner",
-        "were cancelled, but keep calling their owners")
-    end,
-  },
-  {
-    name = "hanging", severity = "warning", allows_stop = true,
-    advice = "`phub why ID` shows the method and what it waits for. `phub abandon ID` ends the method.",
-    find = function(facts, report)
-      report_children(report, facts.hanging, "has been in one method for over 5 minutes",
-        "have been in one method for over 5 minutes")
-    end,
-  },
 }
+
+---@type phub.problem.kind[]
+local kinds = {}
+for _, kind in ipairs(OF_HUBS) do
+  table.insert(kinds, kind)
+  for _, follower in ipairs(extension.problem_kinds[kind.name] or {}) do table.insert(kinds, follower) end
+end
+
+return kinds

@@ -4,15 +4,12 @@ local ask = require "phub.peer.ask"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
 local deadline = require "phub.backup.node.deadline"
+local extension = require "phub.inspect.extension"
 local groups = require "phub.inspect.groups"
 local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
 local readiness = require "phub.hub.readiness"
-local recent_errors = require "phub.inspect.recent_errors"
-local stuck = require "phub.inspect.stuck"
-local tasks = require "phub.inspect.tasks"
 local trial = require "phub.inspect.trial"
-local undeclared_types = require "phub.inspect.undeclared_types"
 local zone = require "phub.peer.zone"
 
 local problems = {}
@@ -35,51 +32,22 @@ local problems = {}
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
 
-local HANGING_MS = 300000 -- as in the alert PhubMethodHangs
-
 local RANKS = {}
 for rank, kind in ipairs(kinds) do RANKS[kind.name] = rank end
-
----@param children phub.once.stuck[]
----@param hub_id string
----@return { id: string, sender: string }[]
-local function find_unrestored(children, hub_id)
-  local list, seen = {}, {}
-  for _, child in ipairs(children) do
-    for _, id in ipairs(child.hub == hub_id and child.unrestored or {}) do
-      if not seen[id] then table.insert(list, { id = id, sender = child.id }) end
-      seen[id] = true
-    end
-  end
-  return list
-end
 
 ---@param waiting table<string, table<string, integer>>
 ---@return phub.problem.facts[]
 local function gather_facts(waiting)
   local missed_points = deadline.missed()
-  local undeclared = {}
-  for id in pairs(waiting) do undeclared[id] = undeclared_types.recent(id) end
-  local all, children, running = metrics.of_hubs(), stuck.children(), stuck.running()
+  local add_facts = extension.read_facts(waiting)
+  local all = metrics.of_hubs()
   ---@cast all phub.problem.facts[]
   for _, facts in ipairs(all) do
     local id = facts.hub.hub_id
-    facts.waiting, facts.suspended, facts.failing_senders = waiting[id] or {}, {}, {}
+    facts.waiting = waiting[id] or {}
     facts.is_first_hub = facts == all[1]
     facts.missed_point = missed_points[id]
-    facts.backlogged = {}
-    facts.unrestored = find_unrestored(children, id)
-    for _, child in ipairs(children) do
-      if child.hub == id and child.suspended then table.insert(facts.suspended, child) end
-      if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child) end
-      if child.hub == id and child.backlog then table.insert(facts.backlogged, child) end
-    end
-    facts.ignoring_cancel = tasks.ignoring_cancel(id)
-    facts.undeclared = undeclared[id] or {}
-    facts.hanging = {}
-    for _, child in ipairs(running) do
-      if child.hub == id and child.ms > HANGING_MS then table.insert(facts.hanging, child.id) end
-    end
+    add_facts(facts)
   end
   return all
 end
@@ -109,7 +77,7 @@ end
 ---@return phub.problems.report
 function problems.report(waiting)
   return { problems = problems.here(waiting or {}), has_hub = core.hubs()[1] ~= nil, obstacle = readiness.of_node(),
-    errors = recent_errors.here(), refused_copy = readiness.refused_copy(), zone = zone.name,
+    errors = extension.recent_errors(), refused_copy = readiness.refused_copy(), zone = zone.name,
     is_loading = readiness.is_loading() }
 end
 
@@ -223,7 +191,7 @@ end
 ---@param hubs phub.inspect.hub[]  of this node
 ---@param timeout number  ms for the answers of the other nodes
 ---@return phub.problem[]
----@return phub.inspect.recent_error[]
+---@return table<string, phub.problems.report>  by node
 ---@return table<string, string>? zones  by node, if any has one
 function problems.all(hubs, timeout)
   local waiting, own_hubs = {}, {}
@@ -249,7 +217,7 @@ function problems.all(hubs, timeout)
   table.sort(list, precedes)
   local zones = {}
   for name, report in pairs(reports) do zones[name] = report.zone end
-  return list, recent_errors.merge(reports), next(zones) and zones
+  return list, reports, next(zones) and zones
 end
 
 return problems

@@ -1,9 +1,9 @@
 -- The metrics of this node in the text format of Prometheus, version 0.0.4.
 --
 -- Totals of the node have no labels. The names of those for each hub begin with phub_hub_, and have the label `hub`.
-local application = require "phub.inspect.application"
 local core = require "phub.core"
 local census = require "phub.inspect.census"
+local extension = require "phub.inspect.extension"
 local hex = require "phub.internal.hex_escapes"
 local last_backup = require "phub.backup.node.stamps".last_backup
 local metrics = require "phub.inspect.metrics"
@@ -162,27 +162,6 @@ local function write_hubs(lines)
     function(add, hub, stats) add_histogram(add, hub, stats.commits) end)
 end
 
----@param lines string[]
-local function write_actors(lines)
-  local types = application.types()
-  if not next(types) then return end
-  local function for_types(name, help, field)
-    local add = family(lines, name, "gauge", help)
-    for _, type_name in ipairs(sorted_keys(types)) do add(types[type_name][field], label("type", type_name)) end
-  end
-  for_types("actor_suspended", "Actors of this node whose method has failed after an effect.", "suspended")
-  for_types("actor_tasks", "Tasks of actors, and items of their maps, that are under way on this node.", "tasks")
-  local function labels(method) return label("type", method.type) .. "," .. label("method", method.method) end
-  local add = family(lines, "actor_methods_total", "counter", "Methods, readers and tasks that have ended here.")
-  for _, method in ipairs(application.methods) do
-    for _, outcome in ipairs(sorted_keys(method.outcomes)) do
-      add(method.outcomes[outcome], labels(method) .. "," .. label("outcome", outcome))
-    end
-  end
-  add = family(lines, "actor_method_duration_seconds", "histogram", "Time from the begin of a method until its end.")
-  for _, method in ipairs(application.methods) do add_histogram(add, labels(method), method.durations) end
-end
-
 -- For the sections of the layers above.
 prometheus.label, prometheus.family, prometheus.add_histogram = label, family, add_histogram
 prometheus.sorted_keys = sorted_keys
@@ -197,12 +176,12 @@ function prometheus.add_section(write) sections[#sections + 1] = write end
 ---@return string
 function prometheus.text()
   local lines, values = {}, metrics.read()
-  for _, metric in ipairs(metrics.TOTALS) do family(lines, table.unpack(metric))(values[metric[1]]) end
+  for _, metric in ipairs(metrics.totals()) do family(lines, table.unpack(metric))(values[metric[1]]) end
   family(lines, "build_info", "gauge", "Always 1. The labels give the versions of phub and Lua, and the node's name.")(
     1, table.concat({ label("version", core.version), label("lua", _VERSION:match "[%d.]+"),
       label("node", core.node_self()) }, ","))
   write_hubs(lines)
-  write_actors(lines)
+  extension.write_metrics(lines)
   for _, write in ipairs(sections) do write(lines) end
   return table.concat(lines)
 end

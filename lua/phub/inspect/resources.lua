@@ -1,4 +1,4 @@
--- The resources of this OS process that can run out: memory, the threads of process.offload, and the pools of phub.sql.
+-- The resources of this OS process that can run out: memory, and the threads of process.offload.
 local core = require "phub.core"
 
 local resources = {}
@@ -134,34 +134,6 @@ resources.offload_full = {
     if not ms or ms < FULL_MS then return end
     report { text = ("all threads of process.offload have been busy for %d s (%s; %d queued)"):format(
       ms // 1000, count_by_name(running), queued) }
-  end,
-}
-
--- ---- phub.sql ------------------------------------------------------------------------------------
-
----@class phub.resources.sql_pool
----@field held integer  places with a backend
----@field waiting integer  callers in its queue
----@field full_since? number
----@field refusal? string  why its last attempt to connect has failed
-
----@type table<phub.resources.sql_pool, true>
-resources.sql_pools = setmetatable({}, { __mode = "k" })
-
----@type phub.problem.kind
-resources.sql_pool_full = {
-  name = "sql_pool_full", severity = "warning", allows_stop = true,
-  advice = "See in pg_stat_activity what the connections wait for, such as a lock or a synchronous standby. " ..
-    "If they are only busy, raise the pool's size.",
-  find = function(facts, report)
-    if not facts.is_first_hub then return end
-    for pool in pairs(resources.sql_pools) do
-      local ms = pool.full_since and core.now() - pool.full_since or 0
-      if ms >= FULL_MS and pool.held > 0 then
-        report { text = ("all connections of an SQL pool have been busy for %d s (%d open, %d queued)%s"):format(
-          ms // 1000, pool.held, pool.waiting, pool.refusal and ", and a further one fails: " .. pool.refusal or "") }
-      end
-    end
   end,
 }
 

@@ -3,12 +3,11 @@
 -- Each hub tries its start functions (core/hub/trial.h). This module adds what no hub can see: a hub that the new code
 -- has not started, and a stored actor type that it has renamed.
 local core = require "phub.core"
+local extension = require "phub.inspect.extension"
 local readiness = require "phub.hub.readiness"
 local rejections = require "phub.inspect.rejections"
 local rows = require "phub.hub.rows"
-local sorted_keys = require "phub.internal.sorted_keys"
 local trial_hints = require "phub.inspect.trial_hints"
-local undeclared_types = require "phub.inspect.undeclared_types"
 
 local trial = {}
 
@@ -51,39 +50,16 @@ local EXCUSES = {
 
 local is_informed = setmetatable({}, { __mode = "k" }) ---@type table<phub.hub, true>
 local expected_hubs ---@type table<string, phub.trial.hint>?  a child that has worked here, of each hub not started yet
-local new_types ---@type string[]?
 local renamed ---@type phub.problem.finding?
 local allows_renames = false
 local inquiry ---@type phub.future.object?
 local next_inquiry = 0
 
--- Without a node that has the previous code, a type counts as new if no actor of it is stored.
----@param own table<string, true>
----@return string[]?
-local function find_new_types(own)
-  local elders = core.hub_elders(ACTORS_HUB)
-  local known
-  if elders[1] then known = undeclared_types.declared_by(elders) else known = undeclared_types.find({}, {}) end
-  if not known then return nil end
-  local names = {}
-  for _, name in ipairs(sorted_keys(own)) do
-    if not known[name] and not name:find "^_" then table.insert(names, name) end
-  end
-  return names
-end
-
 ---@return boolean is_decided
 local function look_for_rename()
-  local own = undeclared_types.declared_by { core.node_self() } or {}
-  if not next(own) then return true end
-  new_types = new_types or find_new_types(own)
-  if not new_types then return false end
-  if not new_types[1] then return true end
-  local lacked = undeclared_types.find(own, {})
-  if not lacked then return false end
-  local name = sorted_keys(lacked)[1]
-  local text = "%s lacks the type %s, so stored actors such as %s cannot run, and declares the new type %s"
-  renamed = name and { text = text:format(core.node_self(), name, lacked[name], new_types[1]), child = lacked[name] }
+  local found = extension.find_rename()
+  if found == nil then return false end
+  renamed = found or nil
   return not renamed
 end
 

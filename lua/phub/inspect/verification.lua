@@ -1,7 +1,7 @@
 -- The nodes' side of `phub verify`. The hub does the work: see core/hub/storage/verify.c.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
-local once = require "phub.once"
+local extension = require "phub.inspect.extension"
 
 local verification = {}
 
@@ -65,7 +65,7 @@ function verification.here(hub_id, begins, accepts_losses)
     local is_wanted = not hub_id or hub.hub_id == hub_id
     if is_wanted and accepts_losses then
       core.hub_accept_losses(hub)
-      once.cancel_unlisted_tasks(hub.hub_id)
+      extension.accept_losses(hub.hub_id)
     end
     local database = is_wanted and database_status(hub, accepts_losses)
     if database then

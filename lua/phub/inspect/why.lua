@@ -4,11 +4,10 @@
 -- child runs, and why it has failed.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local extension = require "phub.inspect.extension"
 local mailboxes = require "phub.inspect.processes.mailboxes"
 local rejections = require "phub.inspect.rejections"
-local stuck = require "phub.inspect.stuck"
 local rows = require "phub.hub.rows"
-local tasks = require "phub.inspect.tasks"
 local timestamp = require "phub.internal.timestamp"
 local transfers = require "phub.inspect.transfers"
 local waits = require "phub.inspect.processes.waits"
@@ -79,9 +78,9 @@ local function holders(hub, id)
       list[i].started, list[i].call = info.started, waits.of(detail)
       local queued = mailboxes.count(detail)
       list[i].mailbox = queued > 0 and queued or nil
-      list[i].once = stuck.status(detail)
+      list[i].once = extension.status_of(hub, id, detail)
     elseif node == core.node_self() and state == "stopping" then
-      list[i].once = stuck.status_of_stopping(hub, id)
+      list[i].once = extension.status_of(hub, id)
     elseif node == core.node_self() and state == "asleep" then
       list[i].wakes = core.child_wakes(hub, id)
     elseif node == core.node_self() and detail ~= nil then
@@ -180,7 +179,7 @@ function why.of(hubs, id)
   local found = {}
   for _, hub in ipairs(hubs) do found[#found + 1] = known(hub, id) or in_database(hub, id) end
   for _, answer in ipairs(found) do
-    answer.tasks = tasks.list(answer.hub, id)
+    answer.tasks = extension.list_tasks(answer.hub, id)
     answer.rejections = rejections.of_child(answer.hub, id, ASK_MS)
     answer.transfer, answer.caches = transfers.find(answer.hub, id, ASK_MS)
   end
@@ -237,43 +236,14 @@ local function holder_text(holder)
   return with_reason(text, holder.reason)
 end
 
----@param ms number
----@return string
-local function duration_text(ms)
-  return ms < 1000 and ("%d ms"):format(ms // 1) or ("%d.%d s"):format(ms // 1000, ms % 1000 // 100)
-end
-
----@param running { message: string, ms: number }
----@return string
-local function running_text(running)
-  return ("has been running %s for %s"):format(running.message, duration_text(running.ms))
-end
-
----@param step { name?: string, ms: number }
----@return string
-local function step_text(step)
-  return ("has been in %s for %s"):format(step.name and "the step " .. step.name or "a step", duration_text(step.ms))
-end
-
----@param status phub.once.status
----@return string?
-local function delay_text(status)
-  if status.obstacle then return "repeats its SQL transaction until the outcome is known: " .. status.obstacle end
-  if status.retries_in then return "waits, and repeats its request in " .. duration_text(status.retries_in) end
-  local limit = status.limit
-  if not limit then return nil end
-  local text = ("has waited %s for the limit %s"):format(duration_text(limit.ms), limit.name)
-  if not limit.error then return text end
-  return ("%s, whose child _limit:%s does not answer (%s)"):format(text, limit.name, limit.error)
-end
-
 ---@param call phub.why.call
 ---@return string
 local function call_text(call)
-  if call.async then return ("has waited %s for %s"):format(duration_text(call.ms), waits.text(call)) end
+  local duration = waits.duration_text(call.ms)
+  if call.async then return ("has waited %s for %s"):format(duration, waits.text(call)) end
   local callee = call.child and ("child %s of hub %s"):format(call.child, call.hub) or call.process or "a process"
   local place = call.node and " on " .. call.node or ", which could not be sent yet"
-  return ("has waited %s in a call to %s%s"):format(duration_text(call.ms), callee, place)
+  return ("has waited %s in a call to %s%s"):format(duration, callee, place)
 end
 
 -- Why an instance that runs may be slow.
@@ -297,10 +267,7 @@ local function child_text(answer)
   local parts = {}
   for _, holder in ipairs(answer.nodes) do
     parts[#parts + 1] = holder_text(holder) .. load_text(holder)
-    parts[#parts + 1] = holder.once and holder.once.running and running_text(holder.once.running)
-    parts[#parts + 1] = holder.once and holder.once.step and step_text(holder.once.step)
-    parts[#parts + 1] = holder.once and delay_text(holder.once)
-    for _, text in ipairs(holder.once and stuck.texts(holder.once) or {}) do parts[#parts + 1] = text end
+    if holder.once then extension.explain_instance(holder.once, parts) end
   end
   if answer.reason == NO_DATABASE and not parts[1] then return "waits, as " .. NO_DATABASE end
   if answer.reason == NO_DATABASE then parts[#parts + 1] = NO_DATABASE end
@@ -324,6 +291,10 @@ end
 --- What follows the child's id in a sentence.
 ---@param answer phub.why.answer
 ---@return string
-function why.text(answer) return child_text(answer) .. (answer.tasks and "; " .. tasks.text(answer.tasks) or "") end
+function why.text(answer)
+  local parts = { child_text(answer) }
+  if answer.tasks then extension.explain_tasks(answer.tasks, parts) end
+  return table.concat(parts, "; ")
+end
 
 return why

@@ -2,6 +2,7 @@
 local MAX_BYTES = 255
 
 local actor_names = {
+  HUB = "actors", -- the id of their hub
   MAX_BYTES = MAX_BYTES,
   RULE = ("a string of 1 to %d bytes or an integer"):format(MAX_BYTES),
 }

@@ -30,13 +30,9 @@ function ask.handle(name, handler) handlers[name] = handler end
 ---@param load fun(): table<string, phub.peer.handler>
 function ask.set_defaults(load) load_defaults = load end
 
-local NEEDS_ACTORS = { actor_history = true, call_actor = true, repair_actor = true, matching_defaults = true,
-  read_actor = true, read_batch = true }
-
 -- A handler is missing if the program has not loaded its module.
 ---@return phub.error
 local function unknown_question(node, name)
-  if NEEDS_ACTORS[name] then return core.error("not_supported", node .. " runs no actors") end
   return core.error("not_supported", ("%s has nothing that answers %s"):format(node, core.text(name)))
 end
 

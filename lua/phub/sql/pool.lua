@@ -6,12 +6,12 @@ local backends = require "phub.sql.backends"
 local background = require "phub.internal.background"
 local connections = require "phub.sql.connection"
 local core = require "phub.core"
-local resources = require "phub.inspect.resources"
+local in_use = require "phub.app.in_use"
 require "phub.future"
 
 local pools = {}
 
----@class phub.sql.pool : phub.resources.sql_pool
+---@class phub.sql.pool : phub.operator.sql_pool
 ---@field url string
 ---@field size integer
 ---@field connecting integer  places, besides those that are `held`
@@ -47,7 +47,7 @@ function pools.new(url, size)
   local pool = setmetatable({ url = url, size = size, held = 0, connecting = 0, failover_ms = 0, idle = {},
     queue = {}, first = 1, last = 0, waiting = 0 }, Pool)
   pool.backends = backends.new(pool)
-  resources.sql_pools[pool] = true
+  in_use.sql_pools[pool] = true
   return pool
 end
 

@@ -1,6 +1,6 @@
 -- Counts the outcomes and durations of methods, for the metrics and the console.
-local application = require "phub.inspect.application"
 local histograms = require "phub.inspect.histograms"
+local metrics = require "phub.operator.metrics"
 
 local counters = {}
 
@@ -13,7 +13,7 @@ function counters.of(call, name)
   local def, method = call.def, call.method
   if call.kind ~= "task" and not def.methods[method] then method, name = "?", "?" end
   def.counters = def.counters or {}
-  def.counters[method] = def.counters[method] or application.add_method(call.type, name)
+  def.counters[method] = def.counters[method] or metrics.add_method(call.type, name)
   return def.counters[method]
 end
 

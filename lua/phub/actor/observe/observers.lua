@@ -3,8 +3,8 @@
 -- A replay is observed like a first run, a rehearsal is not, and a method whose node crashes has no end.
 local core = require "phub.core"
 local counters = require "phub.actor.observe.counters"
-local cpu_shares = require "phub.inspect.cpu_shares"
-local recent_errors = require "phub.inspect.recent_errors"
+local cpu_shares = require "phub.operator.cpu_shares"
+local recent_errors = require "phub.operator.recent_errors"
 
 local observers = {}
 

@@ -12,7 +12,7 @@ local restored = require "phub.actor.timers.restored"
 local sorted_keys = require "phub.internal.sorted_keys"
 local sources = require "phub.backup.client.source"
 local stored_actors = require "phub.command.base.stored_actors"
-local stuck = require "phub.inspect.stuck"
+local stuck = require "phub.operator.stuck"
 
 ---@class phub.restore.timer: phub.actor.restored_timer
 ---@field part string  of the image

@@ -1,7 +1,7 @@
 -- Reads actors' states and turns them into views, whatever the transport.
 local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
-local cpu_shares = require "phub.inspect.cpu_shares"
+local cpu_shares = require "phub.operator.cpu_shares"
 local entry_points = require "phub.internal.entry_points"
 local failure = require "phub.gateway.base.failure"
 local find_observers = require "phub.actor.base.find_observers"

@@ -1,4 +1,5 @@
 -- What a process is doing, or waiting for.
+local extension = require "phub.inspect.extension"
 local mailboxes = require "phub.inspect.processes.mailboxes"
 local stacks = require "phub.inspect.processes.stacks"
 local waits = require "phub.inspect.processes.waits"
@@ -51,8 +52,7 @@ end
 ---@param view phub.processes.view
 ---@return phub.once.input?
 local function find_input(pid, view)
-  local once = package.loaded["phub.once"]
-  return once and view.request and not view.phase and once.input_of(pid) or nil
+  return view.request and not view.phase and extension.input_of(pid) or nil
 end
 
 --- The sender of the message that the process's callback handles.

@@ -2,6 +2,7 @@
 local activity = require "phub.inspect.processes.activity"
 local async = require "phub.internal.async"
 local core = require "phub.core"
+local extension = require "phub.inspect.extension"
 local mailboxes = require "phub.inspect.processes.mailboxes"
 local outline = require "phub.inspect.values.outline"
 local stacks = require "phub.inspect.processes.stacks"
@@ -181,9 +182,8 @@ end
 ---@param view phub.processes.view
 ---@return any
 local function state_of(view)
-  local once = package.loaded["phub.once"]
-  if view.state == nil or not once then return view.state end
-  return once.visible_state(view.module, view.state)
+  if view.state == nil then return nil end
+  return extension.visible_state(view.module, view.state)
 end
 
 ---@param query phub.processes.query

@@ -33,4 +33,10 @@ function waits.text(call)
   return call.inner and ("%s, which waits for %s"):format(text, waits.text(call.inner)) or text
 end
 
+---@param ms number
+---@return string
+function waits.duration_text(ms)
+  return ms < 1000 and ("%d ms"):format(ms // 1) or ("%d.%d s"):format(ms // 1000, ms % 1000 // 100)
+end
+
 return waits

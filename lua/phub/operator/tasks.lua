@@ -1,8 +1,9 @@
 -- The tasks of actors, for operators. A task stays in memory until it ends, while its owner may sleep. So the nodes are
 -- asked for the tasks that they run, and no owner is woken.
+local actor_names = require "phub.internal.actor_names"
 local ask = require "phub.peer.ask"
-local catalog = require "phub.find.catalog"
 local core = require "phub.core"
+local in_use = require "phub.app.in_use"
 
 local tasks = {}
 
@@ -19,7 +20,7 @@ local ASK_MS, LISTED, NAMED = 300, 100, 10
 
 -- A node that has never run an actor does not load the modules.
 local function of_this_node(owner)
-  return package.loaded["phub.once"] and require "phub.once".tasks(owner) or {}
+  return in_use.once and in_use.once.tasks(owner) or {}
 end
 
 tasks.of_this_node = of_this_node
@@ -36,7 +37,7 @@ end
 ---@return string[]
 function tasks.ignoring_cancel(hub)
   local ids = {}
-  if hub ~= catalog.HUB then return ids end
+  if hub ~= actor_names.HUB then return ids end
   for _, task in ipairs(of_this_node()) do
     if task.ignores_cancel then table.insert(ids, task.id) end
   end
@@ -47,7 +48,7 @@ end
 --- The counts of all nodes that answer; nil if there is no task.
 ---@return phub.inspect.task_counts?
 function tasks.count()
-  if not core.is_alive(catalog.HUB) then return nil end
+  if not core.is_alive(actor_names.HUB) then return nil end
   local sums = { running = 0, waiting = 0, suspended = 0 }
   for _, counts in pairs((ask.all({ "count_tasks" }, ASK_MS))) do
     for state, sum in pairs(sums) do sums[state] = sum + counts[state] end
@@ -78,7 +79,7 @@ end
 ---@param id string
 ---@return phub.inspect.task_list?
 function tasks.list(hub, id)
-  if hub ~= catalog.HUB then return nil end
+  if hub ~= actor_names.HUB then return nil end
   local count, list = 0, {}
   for _, part in pairs((ask.all({ "list_tasks", id }, ASK_MS))) do
     count = count + part.count

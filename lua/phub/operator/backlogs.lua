@@ -1,5 +1,5 @@
 -- The problems of outboxes that fill, for problem_kinds.lua.
-local stuck = require "phub.inspect.stuck"
+local stuck = require "phub.operator.stuck"
 
 local backlogs = {}
 

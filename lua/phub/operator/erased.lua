@@ -1,7 +1,7 @@
 -- What each node does when an actor has been erased.
 local core = require "phub.core"
 local once = require "phub.once"
-local recent_errors = require "phub.inspect.recent_errors"
+local recent_errors = require "phub.operator.recent_errors"
 
 local erased = {}
 

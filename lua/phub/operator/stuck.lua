@@ -1,6 +1,7 @@
 -- The exactly_once children that need an operator: those with a suspended callback, a failing cast or a long outbox.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local in_use = require "phub.app.in_use"
 local rows = require "phub.hub.rows"
 local timestamp = require "phub.internal.timestamp"
 
@@ -10,7 +11,7 @@ local ASK_MS, POLL_MS = 5000, 50
 local YEAR_10000_MS = 253402300800000
 
 -- A node that has never run such a child does not load the modules.
-local function once() return package.loaded["phub.once"] end
+local function once() return in_use.once end
 
 ---@return phub.once.stuck[]  of this node, sorted
 function stuck.children() return once() and once().stuck() or {} end

@@ -2,7 +2,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local future = require "phub.future"
-local stuck = require "phub.inspect.stuck"
+local stuck = require "phub.operator.stuck"
 
 local suspended = {}
 
