@@ -130,7 +130,10 @@ static void one_that_was_stopped_can_be_started(void **state) {
 /* a temporary one that has ended is not brought back by the next node that has it in its list */
 static void what_ended_for_good_stays_so(void **state) {
   (void)state;
-  hs *s = alone(5, 2);
+  hs *s = hs_new(5);
+  hs_strategy(s, PH_MIGRATION, "cold_swap max_defer_time=1000"); /* such children defer a move */
+  for (int i = 0; i < 2; i++) hs_add_alone(s);
+  hs_ms(s, 100);
   propose(s, 0, 10, "temporary");
   hs_ms(s, 100);
   for (int i = 0; i < 5; i++) hs_kill_child(s, i, "done");
