@@ -1,6 +1,7 @@
 -- skip: valgrind (simulated clusters take too long)
 -- Changes of child_specs without a version: the cases that histories_spec.lua does not generate.
 local phub = require "phub"
+local testing = require "phub.testing"
 local world = require "spec.statics.world"
 
 for _, kind in ipairs { "directories", "database" } do
@@ -87,6 +88,98 @@ for _, kind in ipairs { "memory", "directories", "database" } do
     assert.same({ "dynamic", 5 }, { w:call(1, "a") })
   end)
 end
+
+it("an entry that no running node has gives way after five minutes", function()
+  local list = { a = "old" }
+  local w <close> = world.new("directories", { list, list, list })
+  w:call(1, "a", 5)
+  w:start(4, { a = "new" })
+  w.cluster:sleep(320000)
+  w.cluster[4]:kill()
+  w.cluster:sleep(240000)
+  assert.same({ "new", 5 }, { w:call(1, "a") })
+  w.cluster:sleep(90000)
+  assert.same({ "old", 5 }, { w:call(1, "a") })
+end)
+
+it("an observer that has left decides only about the children that no member lists", function()
+  local list = { a = "new", b = "x" }
+  local w <close> = world.new("memory", { list, list })
+  w:observe({ a = "old", b = "x", plain = "x" }):stop()
+  w:settle()
+  assert.equal("new", (w:call(1, "a")))
+  for i = 1, 2 do w:restart(i, { a = "new" }) end
+  assert.equal("no_child", w:call(1, "b"))
+  assert.equal("x", (w:call(1, "plain")))
+end)
+
+it("an observer that was cut off still lists its children", function()
+  local w <close> = world.new("memory", { { a = "x" }, { a = "x" } })
+  w:observe { a = "x" }
+  w.cluster:cut({ 1, 2 }, { 3 })
+  w.cluster:sleep(20000)
+  w.cluster:heal()
+  w.cluster:sleep(30000)
+  for i = 1, 2 do w:restart(i, {}) end
+  assert.equal("x", (w:call(1, "a")))
+end)
+
+describe("with a database", function()
+  it("a deploy during a full outage edits and removes children", function()
+    local list = { a = "old", b = "old" }
+    local w <close> = world.new("database", { list, list, list })
+    local function deploy(new_list)
+      for i = 1, 3 do w.cluster[i]:kill() end
+      for i = 1, 3 do w:start(i, new_list) end
+      w.cluster:sleep(60000)
+    end
+    w:call(1, "a", 5)
+    w:call(1, "b", 6)
+    deploy { a = "new" }
+    assert.same({ "new", 5 }, { w:call(1, "a") })
+    assert.equal("no_child", w:call(1, "b"))
+    deploy(list)
+    assert.same({ "old", 6 }, { w:call(1, "b") })
+  end)
+
+  -- A node without the child misses an edit and a stop. Returns the world and that node's number.
+  local function stop_beside_cut_node(seed)
+    local list = { a = "old" }
+    local w = world.new("database", { list, list, list }, seed)
+    local holder = 1
+    while #w:starts(holder) == 0 do holder = holder + 1 end
+    local edited, cut = holder % 3 + 1, (holder + 1) % 3 + 1
+    w.cluster:cut({ holder, edited }, { cut })
+    w.cluster:sleep(20000)
+    w:restart(edited, { a = "new" })
+    w:stop_child(edited, "a")
+    w.cluster:sleep(30000)
+    return w, cut
+  end
+
+  local function heal_and_expect_no_child(w)
+    w.cluster:heal()
+    w.cluster:sleep(30000)
+    for i = 1, 3 do assert.equal("no_child", w:call(i, "a")) end
+  end
+
+  it("a node with an older entry does not restart a stopped child behind a partition", function()
+    testing.seeds(3, function(seed)
+      local w <close>, cut = stop_beside_cut_node(seed)
+      assert.equal("no_child", w:call(cut, "a"))
+      heal_and_expect_no_child(w)
+    end)
+  end)
+
+  it("a stop holds again after a partition in which a restart has looked like a rollback", function()
+    testing.seeds(3, function(seed)
+      local w <close>, cut = stop_beside_cut_node(seed)
+      w:restart(cut, { a = "old" })
+      w.cluster:sleep(30000)
+      heal_and_expect_no_child(w)
+    end)
+  end)
+end)
 
 it("a directory under a new node name is the same node", function()
   local w <close> = world.new("directories", { { a = "x", b = "x" } })

@@ -7,7 +7,7 @@ local world = {}
 world.__index = world
 
 -- `list` has the argument of each child by id. The child "plain" is not durable.
-local function start_hub(storage, list, started_by_program)
+local function start_hub(storage, list, started_by_program, is_observer)
   local counter = { starts = {} }
   package.loaded.counter = counter
   function counter.start(argument)
@@ -26,7 +26,7 @@ local function start_hub(storage, list, started_by_program)
   end
   local specs = {}
   for id, argument in pairs(list) do table.insert(specs, spec(id, argument)) end
-  assert(phub.start_link { hub_id = "h", storage = storage, child_specs = specs })
+  assert(phub.start_link { hub_id = "h", storage = storage, child_specs = specs, runs_children = not is_observer })
   for id, argument in pairs(started_by_program or {}) do phub.start_child("h", spec(id, argument)) end
 end
 
@@ -60,6 +60,14 @@ end
 function world:start(i, list, started_by_program)
   if self.cluster[i] then self.cluster[i]:start() else self.cluster:add() end
   self.cluster[i]:run(start_hub, self:storage(i), list, started_by_program)
+end
+
+--- Returns a new node that is an observer.
+function world:observe(list)
+  local node = self.cluster:add()
+  node:run(start_hub, self.kind ~= "directories" and self:storage(), list, nil, true)
+  self:settle()
+  return node
 end
 
 function world:restart(i, list, started_by_program)

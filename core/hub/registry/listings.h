@@ -6,6 +6,10 @@
  * the latest time is in force. So a changed entry applies with the first node that brings it, a
  * rollback is one more change, and a node that restarts with its old list changes nothing.
  *
+ * Two rules keep a node that never returns from deciding for ever. An observer that departs loses
+ * the entries whose ids a member lists. And if no node has had the entry in force for some minutes,
+ * the members with another entry date theirs again.
+ *
  * Of two listings of one name the later one stays, so all members come to the same table.
  * requests/publish.h exchanges them, and requests/statics.c acts on them. */
 #ifndef PH_HUB_REGISTRY_LISTINGS_H
@@ -35,6 +39,7 @@ typedef struct ph_listings {
   bool did_apply;       /* ph__listings_apply when the rows were last compared */
   bool has_changed;     /* the rows have yet to be compared with the table */
   uint64_t assumed_in;  /* the view in which the lists of older members were last assumed */
+  uint64_t review_at;   /* when entries that only absent nodes have lose their force; 0: not due */
 } ph_listings;
 
 static inline ph_key ph__listing_name(const ph_node_listing *x) {

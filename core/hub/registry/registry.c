@@ -297,6 +297,7 @@ int ph__intent_add(ph_hub *h, ph_row *r, const ph_intent *in) {
   x->confirmed = confirmed;
   x->is_new = old ? old->is_new : !in->confirmed;
   x->is_converted = old && (old->is_converted || old->spec->durable != in->spec->durable);
+  x->has_run = old && old->has_run;
   x->unrun = old ? old->unrun : in->unrun && !r->facts;
   if (h->env->note && !old && in->writer != PH_SELF && !h->sys->nodes[in->writer]->peer)
     ph__note(h, "a start is learnt whose writer is not in view", r);
@@ -421,6 +422,7 @@ void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
     in->tried_stand_in = false;
     if (ph_number_eq(in->num, f->num)) in->fresh = false; /* another arbiter may have started it */
     in->awake = state == PH_FACT_RUNNING;
+    if (in->awake && ph_number_eq(in->num, f->num)) in->has_run = true;
     if (in->awake) in->is_active = true;
   }
   if (state != PH_FACT_RUNNING && state != PH_FACT_STOPPING) f->role = PH_STANDS_BY;

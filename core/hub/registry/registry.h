@@ -47,6 +47,7 @@ typedef struct ph_intent {
   uint32_t left : 1;         /* its child has moved away from this node: drain.c */
   uint32_t unrun : 1; /* this node has heard of it as it was accepted, and has never seen it run */
   uint32_t awake : 1; /* this node has seen it run, and not asleep since */
+  uint32_t has_run : 1;        /* this node has seen an instance of this very start run */
   uint32_t is_active : 1;      /* it has run or was called since this node last saw it asleep */
   uint32_t tried_stand_in : 1; /* since it last ran: see ph__choose_holder */
   uint32_t

@@ -4,7 +4,7 @@
 #include "hub/internal.h"
 #include "hub/release.h"
 
-enum { PIECE_BYTES = 48 * 1024, ENTRY_FIELDS = 4 };
+enum { PIECE_BYTES = 48 * 1024, ENTRY_FIELDS = 4, REVIEW_MS = 300000 };
 
 static ph_key name_of(const ph_member *m) {
   return (ph_key){m->node->name, m->node->name_len};
@@ -143,8 +143,40 @@ static bool is_older_member(const ph_member *m) {
   return m->phase == PH_INCLUDED && ph__runs_before(m, PH_RELEASE_0_10);
 }
 
+static bool is_listed_by_member(const ph_hub *h, const ph_static *entry) {
+  const ph_node_listing *own = h->listings.own;
+  if (own && !ph__observes(h) && ph__static_like(own->list, entry)) return true;
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    const ph_node_listing *x = m->phase == PH_INCLUDED ? ph__listing_find(h, name_of(m)) : NULL;
+    if (x && ph__static_like(x->list, entry)) return true;
+  }
+  return false;
+}
+
+/* Shells and tools come and go under new names, and nobody forgets them. Only the children that no
+ * member lists stay in an observer's listing. If it returns, it overrules this one. */
+static void leave_to_members(ph_hub *h, const ph_member *observer) {
+  const ph_node_listing *x = ph__listing_find(h, name_of(observer));
+  if (!x) return;
+  ph_statics *rest = ph__statics_new(h, 0);
+  int err = rest ? 0 : PH_ENOMEM;
+  ph_index_iter it = {0};
+  for (const ph_static *e; !err && (e = ph_index_next(&x->list->at, &it));)
+    if (!is_listed_by_member(h, e))
+      err = ph__statics_add_since(rest, (ph_key){e->id, e->id_len}, e->spec, e->meta, e->since);
+  if (err || rest->hash == x->list->hash) {
+    ph__statics_drop(rest);
+  } else {
+    rest->clock = x->list->clock + 1;
+    ph__listing_put(h, name_of(observer), rest); /* takes no memory */
+  }
+  if (err) ph__oom(h);
+}
+
 void ph__listings_parted(ph_hub *h, const ph_member *m) {
-  if (h->listings.stage != PH_LISTINGS_UNUSED && is_older_member(m)) assume_listing(h, m);
+  if (h->listings.stage == PH_LISTINGS_UNUSED) return;
+  if (is_older_member(m)) assume_listing(h, m);
+  if (m->phase == PH_OBSERVES && !ph__observes(h)) leave_to_members(h, m);
 }
 
 /* ---- This hub's own listing */
@@ -272,15 +304,51 @@ void ph__listings_renamed(ph_hub *h) {
   h->listings.stage = PH_LISTINGS_PENDING;
 }
 
-void ph__listings_run(ph_hub *h) {
+static bool is_run_by_present_node(ph_hub *h, const ph_static *entry) {
+  PH_EACH(const ph_node_listing, x, &h->listings.all, all)
+    if (are_equal(ph__static_like(x->list, entry), entry) && ph__listing_is_present(h, x))
+      return true;
+  return false;
+}
+
+/* A deploy under new node names that is rolled back never returns with its old entry. So this
+ * node's entry replaces one that is in force although no running node has it. */
+static void outdate_absent_entries(ph_hub *h) {
+  ph_node_listing *own = h->listings.own;
+  bool may_decide = !ph__observes(h) && !ph__partitioned(&h->self) && ph__listings_apply(h);
+  if (!own || !may_decide) return;
+  bool has_changed = false;
+  ph_index_iter it = {0};
+  for (ph_static *entry; (entry = ph_index_next(&own->list->at, &it));) {
+    ph_row r = {.id = entry->id, .id_len = entry->id_len, .hash = entry->hash};
+    const ph_static *in_force = ph__entry_in_force(h, &r);
+    if (is_run_by_present_node(h, in_force)) continue;
+    entry->since = clock_after(h, in_force->since);
+    has_changed = true;
+  }
+  if (!has_changed) return;
+  ph_statics *list = own->list;
+  list->clock = clock_after_listing(h, own);
+  own->list = NULL; /* it is put back */
+  broadcast(h, ph__listing_put(h, ph__listing_name(own), list));
+}
+
+uint64_t ph__listings_run(ph_hub *h) {
   ph_listings *all = &h->listings;
-  if (all->stage == PH_LISTINGS_UNUSED) return;
+  if (all->stage == PH_LISTINGS_UNUSED) return UINT64_MAX;
   if (all->stage == PH_LISTINGS_PENDING && may_publish(h)) publish(h);
-  if (h->view.agreed && all->assumed_in != h->view.hash) {
+  if (!h->view.agreed) return UINT64_MAX;
+  if (all->assumed_in != h->view.hash) {
     all->assumed_in = h->view.hash;
+    all->review_at = ph_due(h->env, REVIEW_MS);
     PH_EACH(const ph_member, m, &h->members.all, all)
       if (is_older_member(m)) assume_listing(h, m);
   }
+  if (all->review_at && all->review_at <= ph_now(h->env)) {
+    all->review_at = 0;
+    outdate_absent_entries(h);
+  }
+  return all->review_at && all->own ? all->review_at : UINT64_MAX;
 }
 
 /* ---- Receiving */

@@ -12,7 +12,8 @@
 #include "hub/members/members.h"
 #include "hub/registry/listings.h"
 
-void ph__listings_run(ph_hub *h);                       /* in each turn, before requests and rows */
+/* In each turn, before requests and rows. Returns when it next has work; UINT64_MAX: never. */
+uint64_t ph__listings_run(ph_hub *h);
 void ph__listings_tell(ph_hub *h, const ph_member *to); /* in an exchange */
 void ph__listings_parted(ph_hub *h, const ph_member *m);
 void ph__listings_renamed(ph_hub *h);

@@ -83,7 +83,9 @@ bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op
   if (!in->proposed || !ph__static_agrees(h, r, in->spec, in->meta)) return false;
   op->n = ph__list_version(h);
   op->m = ph__static_hash(ph__spec_hash(in->spec));
-  ph_static *x = ph__listings_apply(h) ? ph__entry_in_force(h, r) : NULL;
+  /* A start that has run has written its spec. If the database has another one now, this node is
+   * behind a partition and has missed a deploy. */
+  ph_static *x = !in->has_run && ph__listings_apply(h) ? ph__entry_in_force(h, r) : NULL;
   if (x && ph__static_is(h, x, in->spec, in->meta)) op->m = -op->m;
   op->a = (ph_key){in->spec->blob, in->spec->blob_len};
   op->b = in->meta ? (ph_key){in->meta->data, in->meta->len} : (ph_key){0};
