@@ -79,6 +79,30 @@ describe("PostgreSQL as a storage", function()
     folders.remove()
   end)
 
+  it("follows edits of child_specs, and keeps the state of a removed child", function()
+    local url = new_database()
+    local add, node = [[ return assert(phub.call("h", ..., "add", 60000)) ]], nil
+    local function deploy(arguments, ids)
+      local specs = {}
+      for id, argument in pairs(arguments) do
+        table.insert(specs, { id = id, start = { "spec.support.counter", "start", { { argument } } }, durable = true })
+      end
+      if node then node:stop() end
+      node = c:add()
+      assert.equal("ok", node:eval(START, { storage = url, child_specs = specs }))
+      await_ids(node, ids)
+    end
+    deploy({ a = "old", b = "old", c = "old" }, "a b c")
+    for _, id in ipairs { "a", "b", "c" } do assert.equal(1, node:eval(add, id)) end
+    deploy({ a = "new" }, "a")
+    assert.equal(2, node:eval(add, "a"))
+    assert.same({ { "new" } }, node:eval [[ return phub.child_lookup("h", "a").start[3] ]])
+    assert.equal("no_child", node:eval [[ return select(2, phub.call("h", "b", "add")).code ]])
+    assert.equal(2, node:eval(ADD, "c"))
+    deploy({ a = "old", b = "old" }, "a b c")
+    assert.same({ 3, 2, 3 }, { node:eval(add, "a"), node:eval(add, "b"), node:eval(add, "c") })
+  end)
+
   it("is set up by nodes that start at once, through PgBouncer, for a user who owns only the schema", function()
     local _, name = new_database()
     server:sql("create schema phub authorization tenant; revoke all on pg_stat_activity from public", name)
