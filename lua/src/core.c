@@ -30,6 +30,7 @@
 #include "storage/storage.h"
 #include "testing/testing.h"
 #include "values/advice.h"
+#include "values/snapshot.h"
 #include "wire/proto.h"
 
 static const char service_key = 0;
@@ -290,6 +291,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_supervisor(ctx, L);
   lph_open_topic(ctx, L);
   lph_open_json(ctx, L);
+  lph_open_snapshot(ctx, L);
   lph_open_wait(ctx, L);
   lph_open_wait_fd(ctx, L);
   lph_open_stream(ctx, L);

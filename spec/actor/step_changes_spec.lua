@@ -32,6 +32,7 @@ describe("a replay repeats what a step has done to", function()
   local Basket = {}
   Basket.__index = Basket
   function Basket:add(item) self[#self + 1] = item end
+  local function new_basket(item) return setmetatable({ item }, Basket) end
 
   for name, case in pairs {
     ["locals, also by failing"] = { function(self)
@@ -65,6 +66,25 @@ describe("a replay repeats what a step has done to", function()
       basket:add(chosen == wallets[2])
       self.seen = { table.unpack(basket) }
     end, { "tea", true } },
+    ["a local that it has set to a new object"] = { function(self)
+      local baskets
+      actor.step("fill", function() baskets = { new_basket "tea", new_basket { "cake" } } end)
+      process.sleep(5000)
+      baskets[2]:add "milk"
+      self.seen = { baskets[1][1], baskets[2][1][1], baskets[2][2], getmetatable(baskets[1]) == Basket }
+    end, { "tea", "cake", "milk", true } },
+    ["a table whose keys it has added, removed and changed"] = { function(self)
+      local numbers = {}
+      for i = 1, 100 do numbers["n" .. i] = i end
+      actor.step("edit", function()
+        for i = 1, 98 do numbers["n" .. i] = nil end
+        for i = 1, 200 do numbers[i] = i end
+        for i = 2, 200 do numbers[i] = nil end
+        numbers.n99 = 99.5
+      end)
+      process.sleep(5000)
+      self.seen = numbers
+    end, { 1, n99 = 99.5, n100 = 100 } },
     ["a field that it has replaced by an equal table"] = { function(self)
       local old = self.log
       actor.step("rotate", function() self.log = {} end)
@@ -161,6 +181,25 @@ describe("a step's local is set after a deploy that has", function()
       assert.equal(case[2], task:effects_at(20))
     end)
   end
+end)
+
+it("a step runs no Lua code for each table that it can reach", function()
+  local s <close> = stage.new { script = function(self, length)
+    local items, lines = {}, 0
+    for i = 1, length do items[i], self.log[i] = { id = i }, { id = i } end
+    local function count_lines()
+      debug.sethook(function() lines = lines + 1 end, "l")
+      actor.step("mark", function() items[1].marks = (items[1].marks or 0) + 1 end)
+      debug.sethook()
+    end
+    for _ = 1, 2 do -- the first one searches the modules
+      lines = 0
+      count_lines()
+    end
+    return lines
+  end }
+  local few, many = s:call("few", "script", 10), s:call("many", "script", 2000)
+  assert(few > 100 and many < few + 1000, few .. " " .. many)
 end)
 
 it("a stored patch is applied", function()

@@ -17,11 +17,10 @@ local MOST_ENTRIES, MOST_ENTRIES_OF_TABLE = 100000, 2000 -- of data, which may b
 local WEAK = { __mode = "k" }
 
 local hosts = setmetatable({}, WEAK) ---@type table<table, phub.once.host>  by the module of a server
-local opaque = setmetatable({}, WEAK) ---@type table<table, boolean>  by metatable
 local known ---@type phub.once.module_values
 
---- True for the types of values that can hold others.
-module_values.IS_CONTAINER = { table = true, ["function"] = true }
+-- The types of values that can hold others.
+local IS_CONTAINER = { table = true, ["function"] = true }
 
 ---@param metatable table
 ---@return boolean
@@ -36,14 +35,16 @@ local function is_opaque(metatable)
   return true
 end
 
---- True for an object whose methods are all phub's or in C, such as a future or a reference to an actor.
----@param object table
----@return boolean
-function module_values.is_opaque(object)
-  local metatable = debug.getmetatable(object)
-  if not metatable then return false end
-  if opaque[metatable] == nil then opaque[metatable] = is_opaque(metatable) end
+--- By metatable: true for objects whose methods are all phub's or in C, such as futures and references to actors.
+---@type table<table, boolean>
+module_values.opaque = setmetatable({}, { __mode = "k", __index = function(opaque, metatable)
+  opaque[metatable] = is_opaque(metatable)
   return opaque[metatable]
+end })
+
+local function is_readable(container)
+  local metatable = debug.getmetatable(container)
+  return not (metatable and module_values.opaque[metatable])
 end
 
 --- Searches the modules again, since they may have made further tables and closures.
@@ -51,7 +52,7 @@ end
 function module_values.refresh()
   local values, variables, queue = setmetatable({}, WEAK), {}, {}
   local function add(value)
-    if not module_values.IS_CONTAINER[type(value)] or values[value] then return end
+    if not IS_CONTAINER[type(value)] or values[value] then return end
     values[value] = true
     queue[#queue + 1] = value
   end
@@ -61,19 +62,22 @@ function module_values.refresh()
   for module, host in next, hosts do add(host.code_of(module)) end
   add(package.loaded)
   local budget = MOST_ENTRIES
+  local function add_entries(container)
+    local last = math.max(budget - MOST_ENTRIES_OF_TABLE, 0)
+    for _, value in next, container do
+      if budget == last then break end
+      budget = budget - 1
+      add(value)
+    end
+  end
   for _, container in ipairs(queue) do
     if program.has_function(container) then
       for index = 1, debug.getinfo(container, "u").nups do
         variables[debug.upvalueid(container, index)] = container
         add((select(2, debug.getupvalue(container, index))))
       end
-    elseif type(container) == "table" and not module_values.is_opaque(container) then
-      local last = math.max(budget - MOST_ENTRIES_OF_TABLE, 0)
-      for _, value in next, container do
-        if budget == last then break end
-        budget = budget - 1
-        add(value)
-      end
+    elseif type(container) == "table" and is_readable(container) then
+      core.undisturbed(add_entries, container) -- `next` fails if another process changes the table meanwhile
     end
   end
   known = { values = values, variables = variables }

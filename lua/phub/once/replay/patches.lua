@@ -4,6 +4,7 @@
 --
 -- An assignment of a value that cannot be saved is left out. Correct code has such assignments, as when its steps open a
 -- connection at the first use.
+local classes = require "phub.once.replay.classes"
 local core = require "phub.core"
 local module_values = require "phub.once.replay.module_values"
 local places = require "phub.once.replay.places"
@@ -23,6 +24,7 @@ local next = core.unordered_next
 ---@field key? any  as in phub.once.place
 ---@field names? string[]  of a closure's variables
 ---@field new? string  a new table, packed without the entries that assignments give it
+---@field class? integer  the number of the earlier node that is the new table's metatable
 
 ---@class phub.once.assignment
 ---@field node integer
@@ -62,19 +64,35 @@ end
 
 local IS_PLAIN = { ["nil"] = true, boolean = true, number = true, string = true }
 
----@param found phub.once.places
+---@class phub.once.patch_writer
+---@field patch phub.once.patch
+---@field found phub.once.places
+---@field numbers table<any, integer>  of the nodes
+---@field new_tables table[]
+---@field find_class fun(class: table): phub.once.path?
+---@field paths table<table, phub.once.path|false>  by class
+local Writer = {}
+Writer.__index = Writer
+
+---@return phub.once.path|false
+function Writer:class_of(object)
+  local class = debug.getmetatable(object)
+  if self.paths[class] == nil then self.paths[class] = self.find_class(class) or false end
+  return self.paths[class]
+end
+
 ---@return boolean
-local function can_record(found, ...)
+function Writer:can_record(...)
   local queue, seen = table.pack(...), {}
   local length = queue.n
   for i = 1, math.huge do
     if i > length then return true end
     local value = queue[i]
-    if not (IS_PLAIN[type(value)] or found[value] or seen[value]) then
+    if not (IS_PLAIN[type(value)] or self.found[value] or seen[value]) then
       seen[value] = true
       if type(value) ~= "table" and not pack(value) then return false end
       if type(value) == "table" then
-        if has_methods(value) then return false end
+        if has_methods(value) and not self:class_of(value) then return false end
         for key, member in next, value do
           queue[length + 1], queue[length + 2] = key, member
           length = length + 2
@@ -85,15 +103,19 @@ local function can_record(found, ...)
   return true
 end
 
----@class phub.once.patch_writer
----@field patch phub.once.patch
----@field found phub.once.places
----@field numbers table<any, integer>  of the nodes
----@field new_tables table[]
-local Writer = {}
-Writer.__index = Writer
-
 local function needs_node(found, value) return type(value) == "table" or found[value] ~= nil and not pack(value) end
+
+---@param path phub.once.path
+---@return integer
+function Writer:path(path)
+  if self.numbers[path] then return self.numbers[path] end
+  local node = { root = not path.parent and "step" or nil, key = path.key }
+  node.parent = path.parent and self:path(path.parent)
+  if type(path.value) == "function" then node.names = names_of(path.value) end
+  table.insert(self.patch.nodes, node)
+  self.numbers[path] = #self.patch.nodes
+  return #self.patch.nodes
+end
 
 ---@return integer
 function Writer:node(value)
@@ -104,6 +126,7 @@ function Writer:node(value)
     node.parent = place.parent and self:node(place.parent)
     if program.has_function(value) then node.names = names_of(value) end
   else
+    if has_methods(value) then node.class = self:path(self:class_of(value) --[[@as phub.once.path]]) end
     table.insert(self.new_tables, value)
   end
   table.insert(self.patch.nodes, node)
@@ -131,20 +154,23 @@ function Writer:fill(new)
     if IS_PLAIN[type(key)] and IS_PLAIN[type(value)] then plain[key] = value else self:assign(new, key, value) end
   end
   local node = self.patch.nodes[self.numbers[new]]
-  node.new = assert(core.once_pack(debug.setmetatable(plain, debug.getmetatable(new)), "the step's changes"))
+  if not node.class then debug.setmetatable(plain, debug.getmetatable(new)) end
+  node.new = assert(core.once_pack(plain, "the step's changes"))
 end
 
 ---@param changes phub.once.change[]
 ---@param found phub.once.places
+---@param find_class fun(class: table): phub.once.path?
 ---@return phub.once.patch?
-local function write(changes, found)
+local function write(changes, found, find_class)
   local patch = { nodes = {}, assignments = {} }
-  local writer = setmetatable({ patch = patch, found = found, numbers = {}, new_tables = {} }, Writer)
+  local writer = setmetatable({ patch = patch, found = found, numbers = {}, new_tables = {}, find_class = find_class,
+    paths = {} }, Writer)
   local resources = {}
   for _, change in ipairs(changes) do
     local container, place = change.container, found[change.container]
     if place and place.site and resources[container] == nil then resources[container] = is_resource(container) end
-    if place and not resources[container] and can_record(found, change.key, change.value) then
+    if place and not resources[container] and writer:can_record(change.key, change.value) then
       local assignment, source = writer:assign(container, change.key, change.value), found[change.value]
       if not place.site and source and source.site then assignment.copy = pack(change.value) end
     end
@@ -163,9 +189,10 @@ end
 function patches.record(self, snapshot, outcome, most_bytes)
   local changes = snapshots.changes(snapshot)
   if not changes[1] then return nil end
+  local function find_class(class) return classes.find(snapshot.fn, class, module_values.current(self)) end
   ---@return any  an error
   local function try(own, found)
-    local ok, patch = pcall(write, own, found)
+    local ok, patch = pcall(write, own, found, find_class)
     outcome.patch = ok and patch or nil
     if not ok then return patch end
     local packed, err = core.once_pack(outcome, "the step's results and changes")
@@ -173,7 +200,7 @@ function patches.record(self, snapshot, outcome, most_bytes)
     return is_large and core.error("too_large", "the step's results and changes are too large") or err
   end
   local err = try(places.of_changes(self, snapshot, changes))
-  if err and err.code == "too_large" then err = try(changes, places.find(self, snapshot)) end
+  if err and err.code == "too_large" then err = try(changes, places.find(snapshot)) end
   if err then outcome.patch = nil end
   if err and err.code ~= "too_large" then error(err, 0) end
   return err
@@ -226,7 +253,10 @@ local function resolve(self, fn, nodes)
   local resolved, is_saved = {}, {}
   for number, node in ipairs(nodes) do
     local parent = node.parent and resolved[node.parent]
-    if node.new then
+    if node.class then
+      local class = resolved[node.class]
+      resolved[number] = type(class) == "table" and setmetatable(core.once_unpack(node.new), class) or nil
+    elseif node.new then
       resolved[number] = core.once_unpack(node.new)
     elseif node.root then
       resolved[number] = root_of(self, fn, node) or nil

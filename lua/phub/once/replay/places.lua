@@ -26,50 +26,29 @@ local function site_of(fn, index)
   return ("%s:%d:%d"):format(info.short_src, info.linedefined, index)
 end
 
-local IS_PATH_KEY = { string = true, number = true, boolean = true }
-local HAS_IDENTITY = { table = true, ["function"] = true, userdata = true, thread = true }
-
--- Adds what the queue's containers held. Without `of_modules` it passes no closure.
-local function spread(found, snapshot, queue, of_modules)
-  local function add(value, parent, key, site)
-    if found[value] or of_modules and of_modules.values[value] then return end
-    found[value] = { parent = parent, key = key, site = site }
-    if snapshot.copies[value] then queue[#queue + 1] = value end
-  end
-  for _, container in ipairs(queue) do
-    local is_table, site = type(container) == "table", found[container].site
-    for key, held in next, snapshot.copies[container] do
-      if is_table then
-        local is_wanted = HAS_IDENTITY[type(held)] and (of_modules or type(held) ~= "function")
-        if is_wanted and IS_PATH_KEY[type(key)] then add(held, container, key, site) end
-      elseif HAS_IDENTITY[type(held[1])] and not of_modules.variables[debug.upvalueid(container, key)] then
-        add(held[1], container, key, site_of(container, key))
-      end
-    end
-  end
-end
-
----@param self phub.once.instance
+--- Each place is worked out when it is looked up, since a step usually changes few of the tables.
 ---@param snapshot phub.once.snapshot
 ---@param of_modules? phub.once.module_values  nil: only the places in the state and in rows
 ---@return phub.once.places
-function places.find(self, snapshot, of_modules)
-  local found, queue = {}, { snapshot.state }
-  if snapshot.state then found[snapshot.state] = { root = "state" } end
-  for collection, rows in next, self.host.attached_rows(self.state) or {} do
-    for key, row in next, rows do
-      if snapshot.copies[row] and not found[row] then
-        found[row] = { root = "row", collection = collection, key = key }
-        table.insert(queue, row)
-      end
+function places.find(snapshot, of_modules)
+  local function look_up(found, value)
+    local position, place = snapshot.positions[value], rawget(found, value)
+    if place or not position then return place end
+    local is_saved = position <= snapshot.last_saved
+    if not is_saved and (not of_modules or of_modules.values[value]) then return nil end
+    if snapshot.roots[value] then return snapshot.roots[value] end
+    local parent, key = snapshot.members[position + 1], snapshot.members[position + 2]
+    local above = look_up(found, parent)
+    if not above then return nil end
+    place = { parent = parent, key = key, site = above.site }
+    if type(parent) == "function" then
+      if assert(of_modules).variables[debug.upvalueid(parent, key)] then return nil end
+      place.site = site_of(parent, key)
     end
+    found[value] = place
+    return place
   end
-  spread(found, snapshot, queue)
-  local has_variables = of_modules and snapshot.copies[snapshot.fn] and not of_modules.values[snapshot.fn]
-  if not has_variables then return found end
-  found[snapshot.fn] = { root = "step", site = "" }
-  spread(found, snapshot, { snapshot.fn }, of_modules)
-  return found
+  return setmetatable({}, { __index = look_up })
 end
 
 --- False if the change has no place, or is that of a module's variable.
@@ -78,8 +57,10 @@ end
 ---@param of_modules phub.once.module_values
 ---@return boolean
 local function is_own(found, change, of_modules)
-  if not found[change.container] then return false end
-  return type(change.container) == "table" or not of_modules.variables[debug.upvalueid(change.container, change.key)]
+  local container = change.container
+  if not found[container] then return false end
+  if type(container) ~= "function" then return true end
+  return not of_modules.variables[debug.upvalueid(container, change.key)]
 end
 
 local function site_of_change(found, change)
@@ -95,7 +76,7 @@ end
 ---@return phub.once.places
 function places.of_changes(self, snapshot, changes)
   local of_modules = module_values.current(self)
-  local found = places.find(self, snapshot, of_modules)
+  local found = places.find(snapshot, of_modules)
   local new_sites = {} ---@type table<phub.once.change, string>
   for _, change in ipairs(changes) do
     local site = found[change.container] and site_of_change(found, change)
@@ -103,7 +84,7 @@ function places.of_changes(self, snapshot, changes)
   end
   if next(new_sites) then
     of_modules = module_values.refresh()
-    found = places.find(self, snapshot, of_modules)
+    found = places.find(snapshot, of_modules)
   end
   local own, shared_sites = {}, {}
   for _, change in ipairs(changes) do

@@ -1,6 +1,8 @@
--- A snapshot of all that the function of a step can change for its callback: the state, the variables that the function
--- shares with the callback, and the tables and closures in those. Each table is copied by itself, so a snapshot tells a
--- table that was changed from one that was replaced.
+-- A snapshot of all that the function of a step can change for its callback: the state, the rows that the callback has
+-- got, the variables that the function shares with the callback, and the tables and closures in those. Each table is
+-- copied by itself, so a snapshot tells a table that was changed from one that was replaced.
+--
+-- lua/src/values/snapshot.c copies and compares the tables.
 local core = require "phub.core"
 local module_values = require "phub.once.replay.module_values"
 local program = require "phub.internal.program"
@@ -8,98 +10,87 @@ local program = require "phub.internal.program"
 local snapshots = {}
 
 local next = core.unordered_next
-local IS_CONTAINER = module_values.IS_CONTAINER
 
 ---@class phub.once.snapshot
----@field state? table
----@field fn function
----@field copies table<table|function, table>  a table's entries, or a closure's variables by index, each in a list
+---@field fn function  of the step
+---@field roots table<any, phub.once.place>
+---@field members any[]  for each value with an identity: that value, its parent and its key there. A root has false
+---@field positions table<any, integer>  of the values in `members`
+---@field last_saved integer  the members up to this position are in the state or in rows
+---@field entries any[]  for each table: that table, the position of its last value here, and its keys and values
+---@field closures function[]  among the members
+---@field variables table<function, table<integer, any[]>>  by closure and index, each in a list
+---@field opaque table<table, boolean>  by metatable: true if such tables are not copied
+---@field unread any  nor is this table
 
 ---@class phub.once.change
----@field container any  a table or a closure
+---@field container table|function
 ---@field key any  of a closure: the index of the variable
 ---@field value any
 
-local function copy_table(container, queue)
-  local copy = {}
-  for key, value in next, container do
-    copy[key] = value
-    if IS_CONTAINER[type(value)] then queue[#queue + 1] = value end
+-- The state and the rows count whole, even if a module refers to them.
+---@param self phub.once.instance
+---@param snapshot phub.once.snapshot
+local function add_saved(self, snapshot)
+  local state = self.host.fields_of(self.state, self.module)
+  if state then
+    snapshot.roots[state] = { root = "state" }
+    core.snapshot_add(snapshot, state, false, false)
   end
-  return copy
+  for collection, rows in next, self.host.attached_rows(self.state) or {} do
+    for key, row in next, rows do
+      snapshot.roots[row] = snapshot.roots[row] or { root = "row", collection = collection, key = key }
+      core.snapshot_add(snapshot, row, false, false)
+    end
+  end
 end
 
-local function copy_variables(fn, queue, of_modules)
+---@param snapshot phub.once.snapshot
+---@param fn function
+---@param of_modules phub.once.module_values
+local function add_variables(snapshot, fn, of_modules)
   local copy = {}
   for index = 1, debug.getinfo(fn, "u").nups do
     if not of_modules.variables[debug.upvalueid(fn, index)] then
       local _, value = debug.getupvalue(fn, index)
       copy[index] = { value }
-      if IS_CONTAINER[type(value)] then queue[#queue + 1] = value end
+      core.snapshot_add(snapshot, value, fn, index, of_modules.values)
     end
   end
-  return copy
-end
-
--- The state counts whole, even if a module refers to it.
-local function copy_state(state, copies)
-  local queue = {}
-  copies[state] = copy_table(state, queue)
-  for _, container in ipairs(queue) do
-    local is_new = type(container) == "table" and not copies[container]
-    if is_new and not module_values.is_opaque(container) then copies[container] = copy_table(container, queue) end
-  end
+  snapshot.variables[fn] = copy
 end
 
 ---@param self phub.once.instance
 ---@param fn function
 ---@return phub.once.snapshot
 function snapshots.take(self, fn)
-  local state = self.host.fields_of(self.state, self.module) or nil
-  local copies, of_modules = {}, module_values.current(self)
-  local queue = { fn } ---@type any[]
-  if state then copy_state(state, copies) end
-  for _, container in ipairs(queue) do
-    -- A server with prepare_handover_state may have secrets in the part of its state that it does not save.
-    local is_skipped = copies[container] or of_modules.values[container] or rawequal(container, self.state)
-    if not is_skipped and type(container) == "function" then
-      copies[container] = program.has_function(container) and copy_variables(container, queue, of_modules) or nil
-    elseif not (is_skipped or module_values.is_opaque(container)) then
-      copies[container] = copy_table(container, queue)
-    end
+  local of_modules = module_values.current(self)
+  local snapshot = { fn = fn, roots = {}, members = {}, positions = {}, last_saved = 0, entries = {}, closures = {},
+    variables = {}, opaque = module_values.opaque }
+  add_saved(self, snapshot)
+  snapshot.last_saved = #snapshot.members
+  -- A server with prepare_handover_state may have secrets in the part of its state that it does not save.
+  snapshot.unread = self.state
+  snapshot.closures = {}
+  snapshot.roots[fn] = { root = "step", site = "" }
+  core.snapshot_add(snapshot, fn, false, false, of_modules.values)
+  for _, closure in ipairs(snapshot.closures) do
+    if program.has_function(closure) then add_variables(snapshot, closure, of_modules) end
   end
-  return { state = state, fn = fn, copies = copies }
-end
-
-local function is_same(a, b)
-  if rawequal(a, b) then return math.type(a) == math.type(b) end
-  return a ~= a and b ~= b
-end
-
-local function compare_table(container, copy, list)
-  for key, value in next, container do
-    if not is_same(copy[key], value) then table.insert(list, { container = container, key = key, value = value }) end
-  end
-  for key in next, copy do
-    if rawget(container, key) == nil then table.insert(list, { container = container, key = key }) end
-  end
-end
-
-local function compare_variables(fn, copy, list)
-  for index, before in next, copy do
-    local _, value = debug.getupvalue(fn, index)
-    if not is_same(before[1], value) then table.insert(list, { container = fn, key = index, value = value }) end
-  end
+  return snapshot
 end
 
 --- The entries and variables that have another value now.
 ---@param snapshot phub.once.snapshot
 ---@return phub.once.change[]
 function snapshots.changes(snapshot)
-  local list = {}
-  for container, copy in next, snapshot.copies do
-    local compare = type(container) == "table" and compare_table or compare_variables
-    compare(container, copy, list)
+  local list = core.snapshot_changes(snapshot.entries)
+  for fn, copy in next, snapshot.variables do
+    for index, before in next, copy do
+      local _, value = debug.getupvalue(fn, index)
+      local is_same = core.snapshot_is_same(before[1], value)
+      if not is_same then table.insert(list, { container = fn, key = index, value = value }) end
+    end
   end
   return list
 end
