@@ -29,6 +29,14 @@ describe("false with a second result", function()
     ["the results of xpcall"] = { function() return xpcall(leak, string.upper) end, "failed" },
     ["the results of a coroutine"] = { function() return coroutine.resume(coroutine.create(leak)) end, "failed" },
     ["a caught table"] = { function() return pcall(error, { "sesame" }) end, "failed" },
+    ["the text of a caught phub error"] = { function()
+      local _, err = pcall(error, require "phub.core".error("sql", "the password sesame is wrong"))
+      return false, "cannot log in: " .. tostring(err)
+    end, "failed" },
+    ["the text of a caught object"] = { function()
+      local _, err = pcall(error, setmetatable({}, { __tostring = function() return "open sesame" end }))
+      return false, tostring(err)
+    end, "failed" },
     ["a text around an error that was caught before others"] = { function()
       local _, err = pcall(leak)
       process.sleep(10)
@@ -51,17 +59,26 @@ describe("false with a second result", function()
     for _, second in ipairs { 0, {}, false } do assert.same({ false }, { s:call("p", "script", second) }) end
   end)
 
-  it("hides an error that a step has caught, also after a crash", function()
-    local s <close> = stage.new { script = function()
-      local ok, err = actor.step("log in", function() return pcall(leak) end)
-      process.sleep(5000)
+  for name, log_in in pairs {
+    returned = function() return actor.step("log in", function() return pcall(leak) end) end,
+    ["kept in a local"] = function()
+      local ok, err
+      actor.step("log in", function() ok, err = pcall(leak) end)
       return ok, err
-    end }
-    local function call() return select(2, actor "puppet"("p", { key = "k", timeout = 1000 }):act "script") end
-    assert.equal("timeout", s.node:run(call).code)
-    s:crash()
-    assert.equal("failed", s.node:run(call).reason)
-  end)
+    end,
+  } do
+    it("hides an error that a step has caught and " .. name .. ", also after a crash", function()
+      local s <close> = stage.new { script = function()
+        local ok, err = log_in()
+        process.sleep(5000)
+        return ok, err
+      end }
+      local function call() return select(2, actor "puppet"("p", { key = "k", timeout = 1000 }):act "script") end
+      assert.equal("timeout", s.node:run(call).code)
+      s:crash()
+      assert.equal("failed", s.node:run(call).reason)
+    end)
+  end
 
   it("refuses in readers and helpers too, and ends no wait", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = app [[

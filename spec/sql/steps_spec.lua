@@ -54,6 +54,12 @@ describe("steps of phub.sql", function()
       return list[1] .. " " .. stage]]) -- a rehearsal that differed would fail the test
   end)
 
+  it("hides an error that a transaction's function has caught, also in a replay", function()
+    assert.same({ true }, call [[
+      local _, err = db:once(function() return pcall(error, "open sesame", 0) end)
+      return require "phub.once".is_caught_error(err)]]) -- a rehearsal that differed would fail the test
+  end)
+
   it("fails a method that raises after a read, a failed transaction or a step that only reads", function()
     answers.insert = violate
     for _, text in ipairs { 'db:read "select"', INSERT, 'db:once(function() return nil, "no" end)',

@@ -15,7 +15,7 @@ local values = {}
 ---@field patch? phub.once.patch  of a step, since 0.10.0: what its function has changed
 ---@field changes? phub.once.changes  instead, by the rules of 0.9.0: the fields of the state that it has changed
 ---@field row_changes? phub.once.row_changes  of a step: the same for rows
----@field caught? string[]  of a step, since 0.10.0: the errors among its results that its function has caught
+---@field caught? string[]  of a step, since 0.10.0: the errors in its results or patch that its function has caught
 ---@field failed? true  of a start or stop: it has failed for some child
 ---@field is_pending? true  of a start or stop: the hub has accepted it
 

@@ -287,8 +287,8 @@ local function run_own_step(self, run, fn, key)
   local note_changes = watch(self, run, fn)
   local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(self, run, fn)
   local outcome, has_failed = run_step(run, fn, key)
-  outcome.caught = outcome.reply and caught.texts_in(outcome.reply)
   local err = note_changes(outcome)
+  caught.record(outcome)
   if note_variables then note_variables() end
   if err then return { error = err }, true end
   return outcome, has_failed
@@ -373,7 +373,7 @@ actions.take_step = take_step
 local function repeat_step(self, fn, outcome)
   if outcome.patch then patches.apply(self, fn, outcome.patch) end
   changes.assign(self, outcome)
-  for _, text in ipairs(outcome.caught or {}) do caught.add(text) end
+  caught.replay(outcome)
 end
 
 local queries = setmetatable({}, { __mode = "k" }) ---@type table<function, true>

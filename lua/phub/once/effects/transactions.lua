@@ -3,6 +3,7 @@
 local actions = require "phub.once.effects.actions"
 local admissions = require "phub.once.effects.admission"
 local call_sites = require "phub.once.replay.call_sites"
+local caught = require "phub.once.replay.caught"
 local changes = require "phub.once.replay.changes"
 local contexts = require "phub.once.base.context"
 local core = require "phub.core"
@@ -55,7 +56,9 @@ end
 ---@param outcome phub.once.outcome
 ---@param most_bytes integer
 function Step:add_patch(outcome, most_bytes)
-  if self.snapshot then patches.record(self.instance, self.snapshot, outcome, most_bytes) end
+  if not self.snapshot then return end
+  patches.record(self.instance, self.snapshot, outcome, most_bytes)
+  caught.record(outcome)
 end
 
 --- Waits between two attempts, without holding up a stop or a move.
@@ -130,6 +133,7 @@ function transactions.make(name, fn, settle)
   local _, entry, number = offer(new)
   local has_run = not entry.outcome and settle_entry(self, run, number, settle, entry == new)
   if entry.outcome.patch and not has_run then patches.apply(self, fn, entry.outcome.patch) end
+  if not has_run then caught.replay(entry.outcome) end
   local may_be_repeated = not (entry.outcome.is_rolled_back or run.rehearses)
   if may_be_repeated and is_edited(entry, new) then run.edited_transaction = entry end
   return actions.results_of(entry.outcome)

@@ -28,13 +28,27 @@ function caught.add(err)
   list.count = list.count + 1
 end
 
+-- What a program gets from the error by `err.message` or `tostring`.
+---@param err any
+---@return string?
+local function text_of(err)
+  if type(err) == "string" then return err end
+  local message = type(err) == "table" and rawget(err, "message")
+  if type(message) == "string" then return message end
+  local metatable = debug.getmetatable(err)
+  if not (metatable and rawget(metatable, "__tostring")) then return nil end
+  local ok, text = pcall(tostring, err)
+  return ok and text or nil
+end
+
 ---@param value any
 ---@param err any
 ---@return boolean
 local function shows(value, err)
   if rawequal(value, err) then return true end
-  local are_texts = type(value) == "string" and type(err) == "string"
-  return are_texts and #err >= LEAST_PART_BYTES and value:find(err, 1, true) ~= nil
+  local text = type(value) == "string" and text_of(err)
+  if not text then return false end
+  return value == text or #text >= LEAST_PART_BYTES and value:find(text, 1, true) ~= nil
 end
 
 --- True if the value is a caught error, or a text that contains one. Lua's "FILE.lua:LINE: " also gives an error away
@@ -49,17 +63,24 @@ function caught.is_error(value)
   return type(value) == "string" and value:find "%.lua:%d+: " ~= nil
 end
 
---- The caught texts that occur in a packed value, for a replay that gets the value without catching them.
----@param packed string
----@return string[]?
-function caught.texts_in(packed)
+--- Notes the caught texts that occur in a step's results or patch, for a replay that gets those without catching them.
+---@param outcome phub.once.outcome
+function caught.record(outcome)
   local list = lists[catcher()]
-  if not list then return nil end
+  if not list then return end
+  local packed = (outcome.reply or "") .. (outcome.patch and core.once_pack(outcome.patch, "patch") or "")
   local texts = {}
   for i = 1, math.min(list.count, KEPT) do
-    if type(list[i]) == "string" and packed:find(list[i], 1, true) then table.insert(texts, list[i]) end
+    local text = text_of(list[i])
+    if text and packed:find(text, 1, true) then table.insert(texts, text) end
   end
-  return texts[1] and texts
+  outcome.caught = texts[1] and texts
+end
+
+--- For a step whose function has not run in this attempt.
+---@param outcome phub.once.outcome
+function caught.replay(outcome)
+  for _, text in ipairs(outcome.caught or {}) do caught.add(text) end
 end
 
 return caught
