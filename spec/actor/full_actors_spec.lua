@@ -97,6 +97,17 @@ describe("an actor that is full of rows", function()
     assert.same({ { 1, 2, 3 }, 4 }, { booked, call("full", "count", "plain") })
   end)
 
+  it("runs a call that is repeated under its key once there is room", function()
+    local cluster <close>, call = start()
+    local function book() return actor "box"("full", { key = "delivery" }):book "paid" end
+    assert(call("full", "fill", "plain", 20))
+    assert.equal("too_large", reason_of(cluster[1]:run(book)))
+    assert(call("full", "clear"))
+    cluster:sleep(3 * MINUTE)
+    assert(cluster[1]:run(book))
+    assert.same({ "paid" }, call("full", "get"))
+  end)
+
   it("drops a cast whose row could never fit", function()
     local cluster <close>, call = start()
     assert(call("sender", "cast", "box", "fill", "plain", 1, 2 << 20))

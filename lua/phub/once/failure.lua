@@ -28,8 +28,8 @@ failure.suspended = setmetatable({}, { __mode = "k" })
 failure.restarting = {}
 
 local PAUSES = backoff(1000, 30000)
--- For which a key keeps an error without an effect. A delayed copy of the request must not run after its caller has
--- learnt that it has failed, but a repetition after a fix has to.
+-- For which a key keeps an error without an effect, or the refusal of a full child. A delayed copy of the request must
+-- not run after its caller has learnt that it has failed, but a repetition after a fix has to.
 local ERROR_LIFETIME_MS = 60000
 local ROLLED_BACK = "the callback has failed, and has had no effect"
 local SUSPENDED = "the callback has failed after an effect: it is suspended, and may complete later"
@@ -111,9 +111,9 @@ local function report_failure(self, run, reason, refusal)
   local message, caller, had_journal = run.message, run.caller, self.journal ~= nil
   local err = refusal or self.exactly_once and exit_error(ROLLED_BACK, reason, "rolled_back") or
     values.failure("exit", "the callback has failed", reason).error
+  local is_final = refusal and not self.host.lacks_room(refusal)
   journal.remove(self)
   if message.sender then
-    local is_final = refusal and not self.host.lacks_room(refusal)
     local for_cast = is_final and { outcome = values.DONE } or { failure = core.text(reason) }
     local answer = message.callback == "handle_cast" and for_cast or { outcome = { error = err } }
     if caller then core.server_reply(caller, answer) end
@@ -121,7 +121,7 @@ local function report_failure(self, run, reason, refusal)
   elseif type(message.from) == "table" and err == run.outbox_refusal then -- the key stays free for a repetition
     if caller then core.server_reply(caller, { outcome = { error = err } }) end
   elseif type(message.from) == "table" then
-    local is_temporary = self.exactly_once and not refusal and message.lifetime
+    local is_temporary = self.exactly_once and not is_final and message.lifetime
     if is_temporary then message.lifetime = math.min(message.lifetime, ERROR_LIFETIME_MS) end
     inbox.conclude(self, message, { error = err }, caller)
   elseif message.from and self.exactly_once and (not had_journal or self:checkpoint()) then
