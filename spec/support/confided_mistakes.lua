@@ -67,8 +67,11 @@ local METHODS = with(WAITING, {
   sets_unknown_zone = { logs = "has no zone",
     run = function(secret) actor.every({ cron = "@daily", zone = "Z" .. word_of(secret) }, "keep") end },
   lists_wrongly = { logs = "list: ", run = function(secret) actor.rows "notes":list(text_of(secret)) end },
-  changes_state_in_step = { logs = "of the state",
+  changes_state_in_step = {
     run = function(secret, self) actor.step("change", function() self[key_of(secret)] = true end) end },
+  changes_state_in_transaction = { logs = "of the state", run = function(secret, self)
+    sql.pool "host=db.test":once(function() self[key_of(secret)] = true end)
+  end },
   refuses = { run = function(secret) return nil, "no", secret end },
 })
 
