@@ -70,7 +70,7 @@ CORE_SRC := $(foreach f,$(CORE_ALL),$(if $(findstring /test/,$(f)),,$(f)))
 BIND_ALL := $(call find_c,lua/src)
 BIND_SRC := $(filter-out lua/src/test/%,$(BIND_ALL))
 LUA_FILES := $(sort $(shell find lua/phub -name '*.lua' 2>/dev/null))
-PAGE_FILES := $(wildcard lua/phub/command/console/page/*)
+PAGE_FILES := $(wildcard lua/phub/command/console/page/* lua/phub/app/command/console/page/*)
 TEMPLATE_FILES := $(wildcard lua/phub/command/new/*.in)
 CLIENT_FILES := $(addprefix lua/phub/gateway/client/,client.js client.d.ts package.json)
 

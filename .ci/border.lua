@@ -8,34 +8,20 @@ border.APPLICATION = {
   "app/in_use",
 
   "testing/actors", "testing/declarations", "testing/deploy", "testing/gateway", "testing/history", "testing/http",
-  "testing/simulation", "testing/sql", "testing/watch",
+  "testing/main_chunk", "testing/shrink", "testing/simulation", "testing/sql", "testing/watch", "app/testing",
 
   "command/abandon", "command/check", "command/each", "command/find", "command/history", "command/index", "command/new",
   "command/serve", "command/simulate", "command/suspended", "command/types",
   "command/archive/changes", "command/console/dev", "command/console/writes", "command/restore/actors",
   "command/restore/pending", "command/restore/wanted", "command/state/migrate", "command/state/rows",
   "command/base/actor_ids", "command/base/conditions", "command/base/misses", "command/base/pages",
-  "command/base/stored_actors",
+  "command/base/stored_actors", "command/base/csv", "command/base/method", "app/command",
 }
 
 -- The files of hubs that may load the application layer.
-border.ENTRY_POINTS = { ["inspect/extension"] = true, ["command/init"] = true, ["testing/init"] = true }
+border.ENTRY_POINTS = { ["inspect/extension"] = true, ["command/init"] = true, ["testing/extension"] = true }
 
 -- The modules of the application layer that other files of hubs still use. This list may only shrink.
-border.CROSSINGS = {
-  ["command/archive/init"] = "command.archive.changes command.base.actor_ids",
-  ["command/console/reads"] = "command.base.conditions find.catalog find.pages find.query rows.format",
-  ["command/console/server"] = "command.console.writes",
-  ["command/ps"] = "command.suspended find.catalog",
-  ["command/restore/init"] = "command.restore.actors command.restore.pending",
-  ["command/state/init"] = "command.state.migrate command.state.rows find.catalog",
-  ["command/state/json"] = "command.state.rows",
-  ["command/why"] = "find.catalog operator.stuck",
-  ["testing/agent"] = "once testing.http testing.sql",
-  ["testing/cluster"] = [[
-    testing.actors testing.deploy testing.gateway testing.history testing.http testing.sql testing.watch]],
-  ["testing/inside"] = "testing.sql trace.settings",
-  ["testing/values"] = "actor",
-}
+border.CROSSINGS = {}
 
 return border

@@ -72,7 +72,14 @@ local function rank_in(unit, part)
   return TOP
 end
 
+-- A folder of `app` that has the name of a unit belongs to that unit. `name` is a path or a module below phub.
+local function without_app(name)
+  local unit = name:match "^app[./]([%w_]+)"
+  return rank[unit] and name:sub(#"app/" + 1) or name
+end
+
 local function check_use(place, unit, part, module)
+  module = module:gsub("^phub%.(.*)", function(name) return "phub." .. without_app(name) end)
   local used = module == "phub" and "init" or module:match "^phub%.([%w_]*)"
   if not used then return end
   local used_part = module:match "^phub%.[%w_]+%.([%w_]+)"
@@ -149,7 +156,8 @@ local function field_after(tokens, i)
 end
 
 local function check_file(path, name)
-  local unit, part, is_folder = name:match "^[^/.]+", name:match "/([^/.]+)", name:find "/.*/" ~= nil
+  local layered = without_app(name)
+  local unit, part, is_folder = layered:match "^[^/.]+", layered:match "/([^/.]+)", layered:find "/.*/" ~= nil
   if not rank[unit] then return problem("%s: %s is not in LAYERS", path, unit) end
   if is_folder and PARTS[unit] and not HAS_TOP_FOLDERS[unit] and rank_in(unit, part) == TOP then
     return problem("%s: %s/%s is not in PARTS", path, unit, part)

@@ -1,12 +1,11 @@
 local command = require "phub.command"
 local core = require "phub.core"
-local method = require "phub.command.base.method"
 local out = require "phub.command.base.print"
 local value = require "phub.command.base.value"
 
 local LATE_MS = 5000
 
--- Returns as method.send does.
+-- Returns as `send_method` of phub.command.extension does.
 local function call_child(given, node, ms)
   local message, problem = value.all(given, 2, given.value)
   if not message then return nil, problem end
@@ -16,27 +15,23 @@ local function call_child(given, node, ms)
 end
 
 return {
-  summary = "calls an actor or a child and prints its reply",
+  summary = "calls a child and prints its reply",
   notes = [[
-For an actor, MSG is a method. Each ARG is read as JSON if it is JSON, and otherwise as text:
-  phub call wallet:ann deposit 100
-Any other child receives MSG in handle_call, as a string. With --value, MSG is parsed as JSON:
+The child receives MSG in handle_call, as a string. With --value, MSG is parsed as JSON:
   phub call visits reset
   phub call visits --value '["add", 2]']],
-  arguments = "ID MSG [ARG...]",
+  arguments = "ID MSG",
   least = 2,
-  most = math.maxinteger,
   asks = true,
   options = {
     hub = { value = "ID", help = "the child's hub, if several hubs have a child with this id" },
-    key = { value = "KEY", help = "an idempotency key: the call takes effect once, however often it is repeated" },
-    value = { help = "parse MSG, or every ARG, as JSON" },
+    value = { help = "parse MSG as JSON" },
     timeout = { value = "SECONDS", help = "how long to wait for the reply (default: 5)" },
   },
   run = function(given, node)
     local seconds = tonumber(given.timeout or 5)
     if not seconds or seconds ~= seconds or seconds < 0 then return command.misused "--timeout: seconds expected" end
-    local answer, err = method.send(given, node, { timeout = seconds * 1000, key = given.key })
+    local answer, err = command.extension.send_method(given, node, { timeout = seconds * 1000, key = given.key })
     if answer == false then answer, err = call_child(given, node, seconds * 1000) end
     if type(err) == "string" then return command.misused(err) end
     if err then return command.failed(err) end

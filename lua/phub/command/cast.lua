@@ -1,6 +1,5 @@
 -- `phub cast`: sends a message that has no reply, for example one that `phub abandon` has discarded.
 local command = require "phub.command"
-local method = require "phub.command.base.method"
 local out = require "phub.command.base.print"
 local value = require "phub.command.base.value"
 
@@ -13,20 +12,18 @@ end
 return {
   summary = "sends a message to a child without waiting for it to be handled",
   notes = [[
-For an actor, MSG is a method with its arguments, as for phub call.
-Any other child receives MSG in handle_cast, as a string. With --value, MSG is parsed as JSON:
+The child receives MSG in handle_cast, as a string. With --value, MSG is parsed as JSON:
   phub cast visits --value '["add", 2]'
 Success means that the hub has accepted the message. A crash can still lose it.]],
-  arguments = "ID MSG [ARG...]",
+  arguments = "ID MSG",
   least = 2,
-  most = math.maxinteger,
   asks = true,
   options = {
     hub = { value = "ID", help = "the child's hub, if several hubs have a child with this id" },
     value = { help = "parse MSG as JSON" },
   },
   run = function(given, node)
-    local accepted, err = method.send(given, node, { cast = true })
+    local accepted, err = command.extension.send_method(given, node, { cast = true })
     if accepted == false then accepted, err = cast_to_child(given, node) end
     if type(err) == "string" then return command.misused(err) end
     if not accepted then return command.failed(err) end

@@ -1,7 +1,9 @@
 -- The command `phub`: runs nodes, asks one about the cluster, and tells it what to do.
 --
--- Each command is a module of this folder: a phub.command.
+-- Each command of hubs is a module of this folder: a phub.command. The application layer has commands of its own, and
+-- adds to some of these: see phub.command.extension.
 require "phub.internal.lua_version"
+local application_layer = require "phub.internal.application_layer"
 local notices = require "phub.backup.notices"
 local options = require "phub.command.base.options"
 local out = require "phub.command.base.print"
@@ -19,18 +21,81 @@ local command = {
   UNREACHABLE = 3, -- no node could be asked
 }
 
---- In the order of the help.
-local NAMES = {
-  "new", "serve", "run", "simulate", "check", "types", "ready", "console",
-  "status", "ps", "why", "inspect", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail",
-  "history", "drain", "forget", "reset-cluster-size", "backup", "archive", "restore", "verify", "import", "find",
-  "each", "index", "profile", "shell", "completion",
-}
-command.names = NAMES
+---@class phub.command.subcommand
+---@field name string
+---@field before string  the command of hubs that follows it in the help
+---@field only_reads? boolean  it asks a node, and changes nothing
+---@field load fun(): phub.command
 
--- Of the commands that ask a node, these change nothing.
-local READERS = { status = true, ps = true, why = true, logs = true, tail = true, history = true, backup = true,
-  find = true, profile = true, inspect = true }
+--- Returns the fields that replace those of a command of hubs. Options are merged.
+---@alias phub.command.addition fun(own: phub.command): table
+
+---@class phub.command.extension  what the application layer adds
+---@field subcommands phub.command.subcommand[]
+---@field additions table<string, phub.command.addition>  by the name of the command
+---@field show_tasks fun(status: phub.inspect.status)  status: below the table of hubs
+---@field show_errors fun(status: phub.inspect.status)  status: below the problems
+---@field refine_children fun(parts: table[], filter: phub.inspect.filter, given: table, node: phub.command.link)  ps
+---@field show_child fun(found: phub.why.answer, node: phub.command.link)  why: below the child's line
+---@field is_suspended fun(found: phub.why.answer): boolean  why
+---@field send_method fun(given: table, node: phub.command.link, options: table): any, any  call, cast: false for no actor
+---@field state_actions table<string, phub.command.state.action>
+---@field is_deleted fun(hub: string, packed: string): boolean  state
+---@field rows_field fun(saved: table): table  state: the field "rows" of a saved state that has rows
+---@field row_changes fun(saved: table, field: any, version: integer): string?, string?  state: or else a problem
+---@field count_pending fun(): phub.restore.observer?  restore
+---@field console_views fun(): phub.console.views?
+
+local NO_ROWS = "rows need the application layer, which is not installed"
+
+local function do_nothing() end
+local function is_never() return false end
+
+---@type phub.command.extension
+local HUBS_ALONE = {
+  subcommands = {},
+  additions = {},
+  show_tasks = do_nothing,
+  show_errors = do_nothing,
+  refine_children = do_nothing,
+  show_child = do_nothing,
+  is_suspended = is_never,
+  send_method = is_never,
+  state_actions = {},
+  is_deleted = is_never,
+  rows_field = function() error(NO_ROWS, 0) end,
+  row_changes = function() return nil, NO_ROWS end,
+  count_pending = do_nothing,
+  console_views = do_nothing,
+}
+
+---@type phub.command.extension
+local extension = application_layer.load "phub.app.command" or HUBS_ALONE
+command.extension = extension
+
+--- In the order of the help.
+local OF_HUBS = {
+  "run", "ready", "console", "status", "ps", "why", "inspect", "call", "cast", "start", "restart", "stop", "state",
+  "logs", "tail", "drain", "forget", "reset-cluster-size", "backup", "archive", "restore", "verify", "import",
+  "profile", "shell", "completion",
+}
+
+-- Of those that ask a node, these change nothing.
+local READERS = { status = true, ps = true, why = true, logs = true, tail = true, backup = true, profile = true,
+  inspect = true }
+
+local NAMES = {}
+local added = {} ---@type table<string, phub.command.subcommand>
+for _, name in ipairs(OF_HUBS) do
+  for _, subcommand in ipairs(extension.subcommands) do
+    if subcommand.before == name then
+      table.insert(NAMES, subcommand.name)
+      added[subcommand.name] = subcommand
+    end
+  end
+  table.insert(NAMES, name)
+end
+command.names = NAMES
 
 local COMMON = { help = { help = "shows this help, like -h" } }
 local ASKING = {
@@ -45,15 +110,25 @@ local function is_name(word)
   return false
 end
 
---- A command with the options that all have.
+---@param it table
+---@param fields table
+local function merge(it, fields)
+  for key, field in pairs(fields) do
+    if key ~= "options" then it[key] = field end
+  end
+  for key, option in pairs(fields.options or {}) do it.options[key] = option end
+end
+
+--- A command with its additions, and with the options that all have.
 ---@param name string
 ---@return phub.command
 function command.load(name)
-  local it = require("phub.command." .. name:gsub("-", "_"))
-  it.options = it.options or {}
-  for _, more in ipairs { COMMON, it.asks and ASKING or {} } do
-    for key, option in pairs(more) do it.options[key] = option end
-  end
+  local own = added[name] and added[name].load() or require("phub.command." .. name:gsub("-", "_"))
+  local it = { options = {} }
+  merge(it, own)
+  if extension.additions[name] then merge(it, extension.additions[name](own)) end
+  merge(it, { options = COMMON })
+  if it.asks then merge(it, { options = ASKING }) end
   return it
 end
 
@@ -91,6 +166,7 @@ end
 local function is_read_only(name, given)
   if name == "state" then return given[1] == "get" or given[1] == "export" end
   if name == "console" then return not given.write end
+  if added[name] then return added[name].only_reads == true end
   return READERS[name] == true
 end
 

@@ -1,15 +1,13 @@
-local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.base.print"
 local processes = require "phub.command.processes"
-local suspended = require "phub.command.suspended"
 
-local MARKS_MS = 1000
 local MEMORY_MS, STORED_MS = 30000, 120000
 
 -- There may be a million children. So a line is made of three strings, of which its part of the answer has two in
--- common, and lines are sorted as text, which needs no function of Lua's. A part is { ids, place }.
+-- common, and lines are sorted as text, which needs no function of Lua's. A part is { ids, place }. The field
+-- `mark` of a place is a word that is shown with its children.
 
 local function add_lines(lines, ids, before, shown, after)
   local n = #lines
@@ -21,7 +19,7 @@ local function show_json(parts)
   for _, part in ipairs(parts) do
     local ids, place = table.unpack(part)
     local after = (',"%s":%s}'):format(place.node and "node" or "waiting", json.string(place.node or place.waiting))
-    if place.is_suspended then after = ',"suspended":true' .. after end
+    if place.mark then after = (',"%s":true%s'):format(place.mark, after) end
     add_lines(lines, ids, ('{"hub":%s,"id":'):format(json.string(place.hub)), json.string, after)
   end
   table.sort(lines)
@@ -42,50 +40,12 @@ local function show_text(parts)
   for _, part in ipairs(parts) do
     local ids, place = table.unpack(part)
     local where = out.plain(place.node or ("(%s)"):format(place.waiting))
-    if place.is_suspended then where = where .. " (suspended)" end
+    if place.mark then where = ("%s (%s)"):format(where, place.mark) end
     add_lines(lines, ids, out.padded(out.plain(place.hub), hub_width), padded, where)
   end
   table.sort(lines)
   table.insert(lines, 1, out.padded("HUB", hub_width) .. padded "ID" .. "NODE")
   out.line(table.concat(lines, "\n"))
-end
-
--- Moves the suspended children into parts of their own. Those of a node that does not answer at once stay unmarked.
-local function mark_suspended(parts, filter, node)
-  local by_hub = {}
-  node:ask({ "suspended", filter }, MARKS_MS, function(children)
-    for _, child in ipairs(children) do
-      by_hub[child.hub] = by_hub[child.hub] or {}
-      by_hub[child.hub][child.id] = true
-    end
-  end)
-  for i = 1, #parts do
-    local ids, place = table.unpack(parts[i])
-    local is_suspended = place.node and by_hub[place.hub]
-    if is_suspended then
-      local marked, others = {}, {}
-      for _, id in ipairs(ids) do table.insert(is_suspended[id] and marked or others, id) end
-      parts[i] = { others, place }
-      table.insert(parts, { marked, { hub = place.hub, node = place.node, is_suspended = true } })
-    end
-  end
-end
-
--- A deleted actor stays a child until its keys expire. Only the nodes with its records know that it is deleted.
-local function omit_deleted(parts, node)
-  local is_deleted = {}
-  node:ask({ "ended", catalog.HUB, MARKS_MS }, nil, function(ids)
-    for _, id in ipairs(ids) do is_deleted[id] = true end
-  end)
-  for _, part in ipairs(next(is_deleted) and parts or {}) do
-    local ids, place = table.unpack(part)
-    if place.hub == catalog.HUB then
-      part[1] = {}
-      for _, id in ipairs(ids) do
-        if not is_deleted[id] then table.insert(part[1], id) end
-      end
-    end
-  end
 end
 
 local function size(bytes)
@@ -182,15 +142,12 @@ return {
     hub = { value = "ID", help = "list only the children of this hub" },
     node = { value = "NAME", help = "list only the children on this node" },
     tag = { value = "TAG", help = "list only the children with this tag in their metadata" },
-    suspended = { help = "list the suspended children, with their errors" },
-    cause = { value = "CAUSE", help = "list only those with this cause" },
     busy = { help = "list the 20 children in the cluster that currently use the most CPU time" },
     large = { help = "list the 20 children in the cluster that use the most memory" },
     queued = { help = "list the 20 children in the cluster with the most unread messages" },
     processes = { help = "list all processes instead of the children, also with --busy, --large or --queued" },
     memory = { help = "break each node's memory down by actor type" },
     stored = { help = "list the 20 children that take the most disk space, with their replies and rows" },
-    all = { help = "also list deleted actors that stay for their keys or messages" },
   },
   run = function(given, node)
     local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
@@ -198,13 +155,11 @@ return {
     if given.processes or given.queued then return processes.show(given, node) end
     if given.stored then return run_stored(given, node) end
     if given.memory then return run_memory(given, node) end
-    if given.suspended or given.cause then return suspended.show(given, node) end
     if given.busy and given.large then return command.misused "--busy or --large expected, not both" end
     if given.busy or given.large then return run_measured(given.busy and "busy" or "memory", filter, given, node) end
     local ok, err = node:ask({ "children", filter }, nil, function(...) parts[#parts + 1] = { ... } end)
     if not ok then return command.failed(err) end
-    if not given.all then omit_deleted(parts, node) end
-    mark_suspended(parts, filter, node)
+    command.extension.refine_children(parts, filter, given, node)
     if given.json then show_json(parts) else show_text(parts) end
   end,
 }

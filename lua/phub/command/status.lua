@@ -3,7 +3,6 @@ local json = require "phub.inspect.json"
 local link = require "phub.command.base.link"
 local out = require "phub.command.base.print"
 local sorted_keys = require "phub.internal.sorted_keys"
-local timestamp = require "phub.internal.timestamp"
 
 local OTHERS_MS = 3000 -- for the other nodes to report their problems
 
@@ -22,12 +21,6 @@ local function show_problems(problems)
     out.line(out.plain((problem.hub and ("hub %s: "):format(problem.hub) or "") .. problem.text .. nodes))
     if problem.advice ~= (problems[i + 1] or {}).advice then out.line("  " .. out.plain(problem.advice)) end
   end
-end
-
----@param errors phub.inspect.recent_error[]
-local function show_errors(errors)
-  if errors[1] then out.line "\nERRORS IN THE LAST 15 MINUTES" end
-  for _, group in ipairs(errors) do out.line(out.plain(timestamp.in_zone(group.time) .. "  " .. group.text)) end
 end
 
 ---@param status phub.inspect.status
@@ -76,10 +69,7 @@ local function show(status)
   if not rows[2] then return out.line "no hubs" end
   out.line ""
   out.columns(rows)
-  local tasks = status.tasks
-  if tasks then
-    out.line(("\ntasks: %d running, %d waiting, %d suspended"):format(tasks.running, tasks.waiting, tasks.suspended))
-  end
+  command.extension.show_tasks(status)
   for _, hub in ipairs(status.hubs) do
     for _, node in ipairs(hub.drained or {}) do
       out.line(out.plain(("hub %s: %s is drained, until `phub drain --undo %s`"):format(hub.id, node, node)))
@@ -105,7 +95,7 @@ return {
     else
       show(status)
       show_problems(status.problems)
-      show_errors(status.errors or {})
+      command.extension.show_errors(status)
     end
     return status.problems[1] and command.NO
   end,

@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local phub = require "phub"
 local errors = require "phub.testing.errors"
+local extension = require "phub.testing.extension"
 local values = require "phub.testing.values"
 
 -- The globals of functions from a spec. Busted gives these luassert in the place of `assert`.
@@ -44,7 +45,6 @@ end
 return function(log, halt)
   local agent = {}
   local last_run = {} -- an earlier one may still end, after the test has given up on it
-  local differences = {} -- that rehearsals have found
 
   local function failed(err)
     local fails = is_assertion()
@@ -57,20 +57,6 @@ return function(log, halt)
     local ok, err = phub.node.start(options)
     if not ok then return tostring(err) end
   end
-
-  function agent.intercept_http() require "phub.testing.http".intercept(agent, halt) end
-
-  function agent.intercept_sql() require "phub.testing.sql".intercept(agent, halt) end
-
-  function agent.rehearse()
-    require "phub.once".enable_rehearsals(function(text)
-      log(text)
-      differences[#differences + 1] = text
-      halt()
-    end)
-  end
-
-  function agent.take_difference() return table.remove(differences, 1) end
 
   --- Runs a function as a process; `take` has its results once that has ended.
   function agent.run(packed, asserts, drops_results)
@@ -98,5 +84,6 @@ return function(log, halt)
 
   agent.rest = core.hubs_at_rest
 
+  extension.extend_agent(agent, log, halt)
   return agent
 end

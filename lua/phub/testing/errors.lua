@@ -56,6 +56,16 @@ function errors.fail(format, ...)
   error((place and place .. ": " or "") .. format:format(...), 0)
 end
 
+--- Raises unless the node can obey this method.
+---@param node table  a phub.testing.node
+---@param method string
+function errors.check_up(node, method)
+  local up, paused = node.cluster.world:is_up(node.number)
+  if not up or (paused and method ~= "resume" and method ~= "kill") then
+    errors.fail("'%s': %s %s", method, node.name, up and "is paused" or "does not run")
+  end
+end
+
 --- Makes each method of a class say so when it is called with a dot.
 ---@param class table
 ---@param variable string  for the example

@@ -8,6 +8,7 @@ require "phub.internal.lua_version"
 require "phub" -- the errors and results that nodes return need their methods
 local callable = require "phub.internal.callable"
 local delays = require "phub.testing.delays"
+local extension = require "phub.testing.extension"
 local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local start = require "phub.testing.cluster"
@@ -52,14 +53,7 @@ local CHECKS = {
   zones = function(v) return not is_list_of_names(v) and "a list of names" end,
   delays = delays.check,
   real = function(v) return type(v) ~= "boolean" and "true or false" end,
-  rehearse = function(v) return type(v) ~= "boolean" and "true or false" end,
   timeout = function(v) return not (type(v) == "number" and v > 0) and "a number of milliseconds above 0" end,
-  http = function(v) return not callable.is(v) and "a function that answers requests" end,
-  sql = function(v) return not callable.is(v) and "a function that answers statements" end,
-  actors = function(v)
-    return type(type(v) == "table" and v[1] or v) ~= "string" and "a file, or { file, options of actor.start },"
-  end,
-  from = function(v) return type(v) ~= "string" and "a file of phub backup" end,
   time = function(v) return not (type(v) == "number" and v >= 0 and v < 2 ^ 53) and "milliseconds since 1970" end,
   setup = function(v)
     local names = type(v) == "table" and type(v[1]) == "string" and type(v[2]) == "string"
@@ -72,30 +66,11 @@ local CHECKS = {
 ---@field zones? string[]  the nodes get these zones in turn
 ---@field seed? integer  default: that of `testing.seeds`, else PHUB_SEED, else 1
 ---@field setup? function|{ [1]: string, [2]: string, [3]: any[]? }  runs on each node that starts
----@field actors? string|phub.testing.actors  a file of actor types, which each node serves after `setup`
----@field from? string  a file of `phub backup`, with whose actors the cluster begins
----@field http? fun(request: phub.testing.request): phub.testing.response?  answers phub.http instead of the network
----@field sql? phub.testing.sql  answers phub.sql instead of a database
----@field rehearse? boolean  each method with a journal runs again as a replay, and a difference fails the test
 ---@field time? number  what the wall clocks show at first, in ms since 1970
 ---@field delays? phub.testing.delays  how long messages and syncs take
 ---@field node? phub.node.options  more options for node.start
 ---@field timeout? number  ms of the cluster's time that `run`, `settle` and `stop` may take, default 60000
 ---@field real? boolean  the nodes are OS processes, in real time
-
----@param options phub.testing.options
----@return phub.backup.contents?
----@return string? problem
-local function read_backup(options)
-  if options.real then return nil, "real nodes would repeat the requests of production: leave out real" end
-  if not options.actors then return nil, "the option actors is missing" end
-  if type(options.actors) == "table" and options.actors.storage ~= nil then
-    return nil, "a backup of either storage is restored into directories: leave out storage"
-  end
-  local backup, problem = require "phub.backup.format.file".read(options.from)
-  if backup and backup.hub ~= "actors" then return nil, ("a backup of hub %s has no actors"):format(backup.hub) end
-  return backup, problem
-end
 
 --- Starts a cluster, and waits until all is quiet.
 ---@param options? phub.testing.options
@@ -105,17 +80,16 @@ function testing.cluster(options)
   if options == testing then error("bad argument #1 to 'cluster' (" .. schema.USE_A_DOT .. ")", 2) end
   local o = { nodes = 3, seed = current or chosen or 1, timeout = 60000, node = {} }
   for key, value in pairs(options or {}) do
-    if not CHECKS[key] then fail(tostring(key), "an option of testing.cluster", value) end
-    local expected = CHECKS[key](value)
+    local check = CHECKS[key] or extension.checks[key]
+    if not check then fail(tostring(key), "an option of testing.cluster", value) end
+    local expected = check(value)
     if expected then fail(key, expected, value) end
     o[key] = value
   end
   if o.real and o.delays then fail("real", "false with the option delays", o.real) end
-  if not o.from then return start(o) end
-  local backup, problem = read_backup(o)
-  if not backup then error(("bad argument #1 to 'cluster' (from: %s)"):format(problem), 2) end
-  o.time = o.time or backup.time * 1000
-  return start(o, backup)
+  local problem = extension.complete_options(o)
+  if problem then error(("bad argument #1 to 'cluster' (%s)"):format(problem), 2) end
+  return start(o)
 end
 
 -- The error with its seed. Busted's failures are tables with a message.
@@ -147,14 +121,6 @@ function testing.seeds(n, fn, first)
   end
 end
 
---- Performs the steps that `phub simulate` has printed, and raises if they give an error or a warning.
----@param script phub.simulation.script
-function testing.replay(script)
-  if type(script) ~= "table" then schema.argerror(1, "replay", "table", script) end
-  local problem = require "phub.testing.simulation.scripts".check(script)
-  if problem then error(("bad argument #1 to 'replay' (%s)"):format(problem), 2) end
-  local found = require "phub.testing.simulation.findings".replay(script)
-  if found then error(found, 2) end
-end
+for name, fn in pairs(extension.functions) do testing[name] = fn end
 
 return testing

@@ -85,8 +85,7 @@ return function(native, seed)
   set_collector(native)
   set_output(native)
   set_exit(native)
-  package.preload["phub.sql.postgres"] = function() return require "phub.testing.sql".postgres end
-  require "phub.trace.settings".getenv = function() end -- the test's own variables make no node export spans
+  require "phub.testing.extension".simulate()
   core.trace, core.trace_saves = native.trace, native.trace_saves
   local agent = require "phub.testing.agent"(native.log, native.halt)
   agent.allow_files = allow_files

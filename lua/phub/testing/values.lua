@@ -4,6 +4,7 @@
 -- other functions go along. Tables are filled in the order of their keys, so that a seed repeats a run exactly.
 local core = require "phub.core"
 local errors = require "phub.testing.errors"
+local extension = require "phub.testing.extension"
 
 local values = {}
 
@@ -131,7 +132,8 @@ function Packer:value(value, where)
   if kind ~= "table" and kind ~= "function" then return value end
   if self.seen[value] then return { "object", self.seen[value] } end
   local metatable = kind == "table" and debug.getmetatable(value)
-  if metatable and metatable.__name == "phub.actor.type" then return { "actor", tostring(value) } end
+  local name = metatable and extension.name_of(value, metatable)
+  if name then return { "named", name } end
   self.modules = self.modules or known_modules()
   local module = self.modules[value]
   if module then return { "module", module[1], module[2] } end
@@ -175,7 +177,7 @@ function values.unpack(packed, env)
     if type(v) ~= "table" then return v end
     if v[1] == "object" then return made[v[2]] end
     if v[1] == "module" then return find(v[2], v[3]) end
-    if v[1] == "actor" then return require "phub.actor"(v[2]) end
+    if v[1] == "named" then return extension.find(v[2]) end
     if v[1] == "env" then return env end
     return v[2] -- of "copy"; nil
   end

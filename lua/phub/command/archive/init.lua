@@ -1,10 +1,8 @@
--- `phub archive`: lists the points of an archive or their changes, or tells a cluster that its archiver is gone.
-local actor_ids = require "phub.command.base.actor_ids"
+-- `phub archive`: lists the points of an archive, or tells a cluster that its archiver is gone.
 local backup_session = require "phub.backup.client.session"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.base.print"
-local point_options = require "phub.command.base.points"
 local survey = require "phub.backup.archive.survey"
 local times = require "phub.backup.archive.times"
 
@@ -65,46 +63,27 @@ end
 ---@param given table
 ---@return string?
 local function check(given)
-  if given[1] == "changes" and given[2] then
-    if not given.since then return "changes needs --since TIME" end
-    if given[3] and not actor_ids.as_type(given[3]) then return given[3] .. ": the name of an actor type expected" end
-    return point_options.check(given[2], given, "since") or point_options.check(given[2], given, "until")
-  end
-  local is_valid = given[1] == (given[2] and "list" or "retire") and not given[3]
-  if not is_valid then return "changes DIR, list DIR or retire expected" end
-  for _, name in ipairs { "since", "until", "timeline", "created", "changed", "deleted" } do
-    if given[name] then return ("--%s goes only with changes"):format(name) end
-  end
-  return nil
+  local is_valid = given[1] == (given[2] and "list" or "retire")
+  return not is_valid and "list DIR or retire expected" or nil
 end
 
 return {
-  summary = "lists the points of an archive of phub backup, or the actors that have changed",
+  summary = "lists the points of an archive of phub backup",
   notes = [[
 `phub archive list DIR` reads only both ends of each file; `phub verify DIR` checks all of it.
-`phub archive changes` lists the actors whose state, rows or timers differ between two points, for `phub restore`:
-  phub archive changes /backup/shop --since 14:04 --deleted customer > victims.txt
-  phub restore /backup/shop --time 14:04 --only victims.txt
 `phub archive retire` ends the problem late_archive, after you have stopped an archiver for good.]],
-  arguments = "list DIR | changes DIR [TYPE] | retire",
+  arguments = "list DIR | retire",
   least = 1,
-  most = 3,
+  most = 2,
   check = check,
   asks = false,
   options = {
     at = { value = "NODE", help = "with retire: the name or address of a node (default: PHUB_NODE, or a local node)" },
     hub = { value = "ID", help = "with retire: only this hub" },
-    since = { value = "TIME", help = "with changes: from the last point that is not after this time" },
-    ["until"] = { value = "TIME", help = "with changes: to the last point that is not after it (default: the newest)" },
-    timeline = point_options.TIMELINE,
-    created = { help = "with changes: list the actors that only the later point has" },
-    changed = { help = "with changes: list the actors that both points have" },
-    deleted = { help = "with changes: list the actors that only the earlier point has" },
     json = { help = "print JSON" },
   },
   run = function(given)
     if given[1] == "list" then return list(given) end
-    if given[1] == "changes" then return require "phub.command.archive.changes"(given) end
     return require "phub".run(function() return retire(given) end)
   end,
 }

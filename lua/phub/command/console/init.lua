@@ -1,7 +1,8 @@
 -- `phub console`: a web application over the questions that the other commands ask.
 --
--- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua, processes.lua or
--- writes.lua. These ask a node: through connection.lua, or directly under `phub serve --dev` (dev.lua). Nothing is asked unless the page asks.
+-- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua, processes.lua or the
+-- application layer's views. These ask a node: through connection.lua, or directly under `phub serve --dev`. Nothing is
+-- asked unless the page asks.
 local clusters = require "phub.command.base.clusters"
 local command = require "phub.command"
 local link = require "phub.command.base.link"
@@ -34,12 +35,11 @@ local function run(given, node)
 end
 
 return {
-  summary = "serves a web application on this machine that shows hubs, processes and actors, until interrupted",
+  summary = "serves a web application on this machine that shows hubs and processes, until interrupted",
   notes = "Open the printed address. It contains a token that gives access to every state, so keep it secret.",
   asks = true,
   options = {
     port = { value = "PORT", help = "the port on 127.0.0.1 (default: a free one)" },
-    write = { help = "allow calling methods, editing states and abandoning runs" },
   },
   run = run,
 }

@@ -1,4 +1,5 @@
 -- The console's HTTP server. It serves the page's files to everyone on this machine, and POST /api/NAME only with the token.
+local command = require "phub.command"
 local core = require "phub.core"
 local json = require "phub.inspect.json"
 local names = require "phub.command.console.names"
@@ -7,7 +8,6 @@ local reads = require "phub.command.console.reads"
 local schema = require "phub.internal.schema"
 local Server = require "phub.httpd.server"
 local value = require "phub.command.base.value"
-local writes = require "phub.command.console.writes"
 
 local server = {}
 
@@ -21,6 +21,18 @@ local server = {}
 ---@class phub.console.request
 ---@field fields table<string, phub.schema.rule>  of the body; all are required
 ---@field run fun(node: phub.console.node, given: table): any, phub.error?
+
+---@class phub.console.views  of the application layer
+---@field reads table<string, phub.console.request>
+---@field writes table<string, phub.console.request>  these need --write
+---@field folder? string  with more files of the page
+---@field script? string  the one of those that the page imports
+
+---@type phub.console.views
+local added = command.extension.console_views() or { reads = {}, writes = {} }
+
+---@type table<string, phub.console.request>
+local OWN = { script = { fields = {}, run = function() return added.script or false end } }
 
 local PAGE = debug.getinfo(1, "S").source:match "^@?(.-)[^/]*$" .. "page/"
 local PATHS = { ["/"] = PAGE .. "index.html", ["/dygraph.js"] = "/usr/share/javascript/dygraphs/dygraph.min.js" }
@@ -55,13 +67,20 @@ local function is_own_origin(headers)
   return headers.origin == nil or headers.origin == "http://" .. host
 end
 
+---@param name? string
+---@return file*?
+local function open_added(name)
+  if not name or not added.folder then return nil end
+  return (io.open(added.folder .. name, "rb"))
+end
+
 ---@param target string
 ---@return phub.httpd.response
 local function serve_file(target)
   local name = target:match "^/([a-z_]+%.[a-z]+)$"
   local path = PATHS[target] or PAGE .. (name or "")
   local content_type = CONTENT_TYPES[path:match "%.(%a+)$"]
-  local file <close> = content_type and io.open(path, "rb")
+  local file <close> = content_type and (io.open(path, "rb") or open_added(name))
   if not file then return refuse(404, "not_found", "there is no such file") end
   return respond(200, content_type, file:read "a")
 end
@@ -86,9 +105,9 @@ end
 ---@param body string
 ---@return phub.httpd.response
 local function serve_api(options, name, body)
-  local request = reads[name] or processes[name] or writes[name]
+  local request = OWN[name] or reads[name] or processes[name] or added.reads[name] or added.writes[name]
   if not request then return refuse(404, "not_found", "there is no such request") end
-  if writes[name] and not options.can_write then
+  if added.writes[name] and not options.can_write then
     return refuse(403, "read_only", "this console is read-only: start it with --write")
   end
   local given, problem = parse(body, request.fields)

@@ -5,7 +5,6 @@ local command = require "phub.command"
 local core = require "phub.core"
 local directory = require "phub.command.restore.directory"
 local out = require "phub.command.base.print"
-local pending = require "phub.command.restore.pending"
 local phub = require "phub"
 local points = require "phub.command.base.points"
 local sources = require "phub.backup.client.source"
@@ -23,6 +22,10 @@ local ADVICE = {
 }
 
 ---@alias phub.restore.advice string  what the operator should do after the error
+
+---@class phub.restore.observer: phub.backup.observer  counts the work that the restored hub resumes by itself
+---@field list fun(self: any): table[]
+---@field show fun(self: any, write: fun(line: string))
 
 ---@param advice phub.restore.advice  for an interruption
 ---@param ok? true
@@ -205,26 +208,26 @@ end
 ---@return phub.backup.sorted?
 ---@return string? problem
 local function read_source(given, request, target)
-  request.observer = pending.new()
+  request.observer = command.extension.count_pending()
   local source, problem = sources.read(given[1], request)
   if not problem or not sources.can_sort_elsewhere(given[1], problem) then return source, problem end
   if not target then return nil, problem .. ". Set TMPDIR to a directory with room for three times the backup" end
   out.complain(("%s; sorting in %s instead"):format(problem, target.path))
-  request.observer = pending.new()
+  request.observer = command.extension.count_pending()
   request.directory = target.path
   return sources.read(given[1], request)
 end
 
 ---@param given table
 ---@param source phub.backup.sorted
----@param work phub.restore.pending
+---@param work? phub.restore.observer
 local function show_result(given, source, work)
   if given.json then
     return out.json { hub = source.hub, time = source.utc, children = source.children, states = source.states,
-      missing = source.gaps, pending = work:list(), dry_run = given["dry-run"] }
+      missing = source.gaps, pending = work and work:list(), dry_run = given["dry-run"] }
   end
   local function write(line) out.line(out.plain(line)) end
-  if given["dry-run"] then work:show(write) end
+  if work and given["dry-run"] then work:show(write) end
   write(("hub %s %s restored to %s: %d children, %d saved states"):format(source.hub,
     given["dry-run"] and "would be" or "is", source.label, source.children, source.states))
 end
@@ -232,7 +235,6 @@ end
 ---@param given table
 ---@return integer
 local function run(given)
-  if given.only then return require "phub.command.restore.actors"(given) end
   if given.storage then
     local place, problem = require "phub.command.base.storage_argument".read_option(given.storage)
     if problem then return command.misused(problem) end
@@ -250,12 +252,12 @@ local function run(given)
     if target and not has_sigint then target:cancel() end
     return command.NO
   end
-  local work = request.observer --[[@as phub.restore.pending]]
+  local work = request.observer --[[@as phub.restore.observer?]]
   if given["dry-run"] then
     show_result(given, source, work)
     return command.DONE
   end
-  work:show(bulk.note)
+  if work then work:show(bulk.note) end
   local _, err, advice = fill(given, source, target)
   if err then
     local code = command.failed(err)
@@ -272,47 +274,22 @@ local function run(given)
   return command.DONE
 end
 
-local function check(given)
-  if given.only and given.storage then return "--only needs a running cluster, and does not go with --storage" end
-  for _, name in ipairs { "replace", "revive", "overdue", "skip-overdue", "timers", "timeout" } do
-    if given[name] and not given.only then return ("--%s needs --only"):format(name) end
-  end
-  if given.overdue and given["skip-overdue"] then return "either --overdue or --skip-overdue expected" end
-  local is_choice = given.timers == "restore" or given.timers == "skip"
-  if given.timers and not is_choice then return "--timers: restore or skip expected" end
-  return not bulk.timeout_of(given) and bulk.BAD_TIMEOUT or points.check(given[1], given)
-end
-
 return {
-  summary = "fills an empty cluster from a backup or an archive, or brings single actors back",
+  summary = "fills an empty cluster from a backup or an archive",
   notes = [[
 The cluster may have any size and either storage. Start its nodes, keep clients away, and restore. If the program starts
 children by itself, use --storage before the nodes start: once for a database, or once for each node's directory.
-Never run the restored cluster beside the original: both would run the same steps and timers.
---only restores actors into a cluster in use, without their journals, unsent casts and tasks:
-  phub restore monday.phub --only customer:ann customer:bob
-It also takes a list of `phub archive changes`, or - for a pipe, and with --revive a type, for its missing actors.
-Of an archive, the command takes the newest point, or the last one that is not after --time:
-  phub restore /backup/shop --time 14:04 --replace --only customer:ann]],
+Never run the restored cluster beside the original: both would run the same steps and timers.]],
   arguments = "FILE|DIR",
   least = 1,
-  check = check,
+  check = function(given) return points.check(given[1], given) end,
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
     storage = { value = "PLACE", help = "fill this directory, PostgreSQL URL or env:NAME, which no node uses yet" },
-    only = { value = "ID|TYPE|LIST", several = true, takes_rest = true,
-      help = "restore only these actors, and those that follow" },
     ["dry-run"] = { help = "show the point and what would run again, and change nothing" },
-    replace = { help = "with --only: overwrite the named or listed actors that exist, and cancel their tasks" },
-    revive = { help = "with --only TYPE: restore all its missing actors, also the deleted and erased ones" },
-    overdue = { help = "with --only: restore overdue timers too, which fire at once" },
-    ["skip-overdue"] = { help = "with --only: leave overdue timers out" },
-    timers = { value = "CHOICE", help = "with --only: restore or skip the timers that have ended or changed since" },
     time = points.TIME,
     timeline = points.TIMELINE,
-    timeout = bulk.TIMEOUT,
-    yes = bulk.YES,
     json = { help = "print JSON" },
   },
   run = run,

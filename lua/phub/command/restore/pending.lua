@@ -20,7 +20,7 @@ local UNKNOWN = "?"
 ---@field method? string
 ---@field count integer
 
----@class phub.restore.pending: phub.backup.observer
+---@class phub.restore.pending: phub.restore.observer
 ---@field groups table<string, table<string, phub.restore.work>>  by kind, and by type and method
 local Pending = {}
 Pending.__index = Pending

@@ -1,12 +1,10 @@
 -- `phub state get`, `set` and `export`. The node's side is phub/hub/states.lua.
-local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
 local edits = require "phub.command.state.edits"
 local out = require "phub.command.base.print"
 
 local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
-local ENDED = "E"      -- the record of a child that stays only for its keys or messages
 local RETRY_MS = 1000  -- the timeout of an export, once a state could not be read
 local ROWS_BYTES = 64 << 20 -- of an actor. Those that the input leaves unchanged are not sent
 local INPUT_FACTOR = 3 -- JSON is larger than the packed state
@@ -41,7 +39,7 @@ end
 ---@return string?, phub.error?
 local function convert(session, entry)
   local packed, err = entry.packed, nil
-  local is_deleted = session.hub == catalog.HUB and core.state_record(packed, ENDED)
+  local is_deleted = command.extension.is_deleted(session.hub, packed --[[@as string]])
   if is_deleted then return nil, core.error("not_found", "the actor is deleted") end
   if (core.state_unpack(packed) or {}).summary then packed, err = read_whole(session, entry.id) end
   if not packed then return nil, err end
@@ -168,7 +166,7 @@ local function replace_with_rows(session, id, change)
     local saved, err = read_saved(session, id)
     if not saved then return nil, err end
     local changed, problem
-    change.rows, problem = require "phub.command.state.rows".changes(saved, rows, change.version or saved.version)
+    change.rows, problem = command.extension.row_changes(saved, rows, change.version or saved.version)
     if problem then return nil, core.error("invalid_argument", problem) end
     if revision and revision ~= saved.revision and change.rows ~= "" then
       return nil, core.error("state_changed", "the state has changed since that revision was read")
@@ -192,7 +190,7 @@ local function check_edit(session, id, change)
   local is_outdated = change.revision and change.revision ~= saved.revision -- which the node reports
   local problem = not is_outdated and edits.check_timers(change.timers, saved.timers)
   if numbers and not problem then
-    local rows = change.rows and saved.summary and require "phub.command.state.rows".field(saved)
+    local rows = change.rows and saved.summary and command.extension.rows_field(saved)
     problem = edits.check_numbers(numbers, edits.large_numbers(saved.state, rows))
   end
   return problem and core.error("invalid_argument", problem .. "; nothing was replaced") or nil
@@ -224,13 +222,18 @@ local function set(session)
   out.line(out.plain((changed and "the state of %s is replaced" or "%s has that state already"):format(id)))
 end
 
+---@class phub.command.state.action
+---@field run fun(session: phub.command.state.session): integer?
+---@field least integer  words, with the action's name
+---@field most integer
+---@field hub? string  the only hub that it applies to
+
+---@type table<string, phub.command.state.action>
 local ACTIONS = {
   get = { run = get, least = 2, most = 2 },
   set = { run = set, least = 2, most = 3 },
   export = { run = export, least = 1, most = 1 },
-  migrate = { run = require "phub.command.state.migrate", least = 2, most = 2, hub = "actors" },
 }
-local ARGUMENTS = "get ID | set ID [JSON] | export | migrate TYPE"
 
 return {
   summary = "prints or replaces the saved state of a child, or prints those of a whole hub",
@@ -240,10 +243,8 @@ from standard input, and restarts the child. It keeps the timers, and the rows u
 "revision" is not the current one, or if "timers" differ:
   phub state get ann | jq '.state.balance = 10' | phub state set ann
   phub state set ann '{"state": {"balance": 10}}'
-  phub state export --hub bank > bank.jsonl
-migrate restarts each actor of a type whose state is older than the type's state_version, so that it is converted.
-It also stores the type's defaults in each actor that lacks one, and deletes a history that the type no longer keeps.]],
-  arguments = ARGUMENTS,
+  phub state export --hub bank > bank.jsonl]],
+  arguments = "get ID | set ID [JSON] | export",
   least = 1,
   most = 3,
   asks = true,
@@ -253,9 +254,10 @@ It also stores the type's defaults in each actor that lacks one, and deletes a h
     timeout = { value = "SECONDS", help = "how long to wait for a state (default: 10)" },
   },
   run = function(given, node)
-    local action, seconds = ACTIONS[given[1]], tonumber(given.timeout or 10)
+    local action = ACTIONS[given[1]] or command.extension.state_actions[given[1]]
+    local seconds = tonumber(given.timeout or 10)
     if not action or #given < action.least or #given > action.most then
-      return command.misused(("state: %s expected"):format(ARGUMENTS))
+      return command.misused(("state: %s expected"):format(command.load "state".arguments))
     end
     if not seconds or seconds ~= seconds or seconds < 0 then return command.misused "--timeout: seconds expected" end
     local hub, err = node:ask { "which_hub", not action.hub and given[2] or false, action.hub or given.hub }

@@ -2,10 +2,10 @@
 --
 -- What JSON has no form for becomes an object with a single key, a tag: see TAGS. A table that would look like such an
 -- object is written with "$table".
+local command = require "phub.command"
 local core = require "phub.core"
 local encoding = require "phub.internal.encoding"
 local json = require "phub.inspect.json"
-local state_rows = require "phub.command.state.rows"
 local value = require "phub.command.base.value"
 require "phub" -- the metatables of its objects, which states may hold
 
@@ -240,7 +240,7 @@ function state_json.encode(hub_id, id, packed)
   local timers = next(saved.timers) and saved.timers
   return ('{"hub":%s,"id":%s,"version":%d,"revision":"%s","state":%s%s%s}'):format(encode(hub_id), encode(id),
     saved.version, saved.revision, encode(saved.state), timers and ',"timers":' .. encode(timers) or "",
-    saved.summary and ',"rows":' .. encode(state_rows.field(saved)) or "")
+    saved.summary and ',"rows":' .. encode(command.extension.rows_field(saved)) or "")
 end
 
 -- ---- reading -------------------------------------------------------------------------------------
@@ -267,7 +267,7 @@ local function change_of(line, id)
     rows = untag_whole(line.rows), timers = untag_whole(line.timers) }
 end
 
---- The change that the input of `phub state set` asks for. Its `rows` are as given, for state_rows.changes.
+--- The change that the input of `phub state set` asks for. Its `rows` are as given, for `row_changes`.
 ---@param text string
 ---@param id string
 ---@return phub.states.change?

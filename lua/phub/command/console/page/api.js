@@ -4,7 +4,7 @@ import { h, notice, update } from './dom.js';
 const REST = 10; // times the duration of a request, so that an expensive view is refreshed less often
 const MAX_REST_MS = 10000;
 
-export const session = { canWrite: false, cluster: undefined, types: [], hubs: [] };
+export const session = { canWrite: false, cluster: undefined, application: undefined, types: [], hubs: [] };
 
 // Takes the token out of the address, so that a view's URL can be shared.
 export function adoptToken() {

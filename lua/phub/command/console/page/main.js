@@ -1,16 +1,13 @@
 // Shows the view that the address names. A view is a function of the URL's parameters and of a signal that ends it.
-import { actor } from './actor.js';
-import { actors } from './actors.js';
 import { adoptToken, ask, live, session } from './api.js';
 import { empty, h, update, url } from './dom.js';
 import { hub } from './hub.js';
 import { overview } from './overview.js';
 import { process, processes } from './processes.js';
-import { run, suspended } from './runs.js';
 import { tail } from './tail.js';
 import { usage } from './usage.js';
 
-const VIEWS = new Map(Object.entries({ '': overview, suspended, tail, usage, actors, actor, run, hub, processes, process }));
+const VIEWS = new Map(Object.entries({ '': overview, tail, usage, hub, processes, process }));
 const main = document.querySelector('main');
 const jump = document.querySelector('#jump');
 let shown = new AbortController();
@@ -31,6 +28,15 @@ function showNavigation(name, params) {
   update(document.querySelector('#mode'), session.canWrite ? 'Changes are allowed' : 'Read-only');
 }
 
+// Null if the application layer is not installed.
+async function loadApplication(signal) {
+  const script = await ask('script', {}, signal);
+  if (!script) return null;
+  const application = await import(`./${script}`);
+  for (const [name, view] of Object.entries(application.views)) VIEWS.set(name, view);
+  return application;
+}
+
 function show() {
   adoptToken();
   shown.abort();
@@ -41,7 +47,9 @@ function show() {
   document.querySelector('dialog')?.close();
   document.title = `${params.id ?? params.type ?? params.target ?? params.hub ?? (name || 'overview')} · phub console`;
   main.replaceChildren(live(signal, async () => {
-    [session.types, session.hubs] = await Promise.all([ask('types', {}, signal), ask('hubs', {}, signal)]);
+    if (session.application === undefined) session.application = await loadApplication(signal);
+    const types = session.application ? ask('types', {}, signal) : [];
+    [session.types, session.hubs] = await Promise.all([types, ask('hubs', {}, signal)]);
     showNavigation(name, params);
     return VIEWS.get(name)?.(params, signal) ?? empty('There is no such view.');
   }));
@@ -51,7 +59,7 @@ function show() {
 jump.onsubmit = () => {
   const id = jump.elements.actor.value.trim();
   const isOfActors = id.startsWith('_') || session.types.some(type => type.name === id.split(':')[0]);
-  if (!isOfActors) location.hash = url('process', { target: id });
+  if (!isOfActors || session.application === null) location.hash = url('process', { target: id });
   else location.hash = id.includes(':') ? url(id.startsWith('_') ? 'run' : 'actor', { id }) : url('actors', { type: id });
   jump.reset();
 };

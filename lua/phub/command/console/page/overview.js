@@ -1,8 +1,7 @@
 // The cluster at a glance.
 import { ask, live, session } from './api.js';
-import { badge, card, childLink, code, counted, duration, empty, h, heading, link, muted, number, sorted, sum, table,
-  tile, update } from './dom.js';
-import { failures, plots } from './plots.js';
+import { badge, card, childLink, code, counted, empty, h, heading, link, muted, number, sum, table, tile, update }
+  from './dom.js';
 
 const hasActors = () => session.types.length > 0;
 const withCode = text => text.split('`').map((part, i) => (i % 2 ? code(part) : part));
@@ -62,43 +61,15 @@ function hubs(status) {
   return card('Hubs', table(['Hub', 'Nodes', 'Running', 'Asleep', 'Waiting'], rows, `${status.node} runs no hub.`));
 }
 
-// The entries of all nodes' lists, grouped by name.
-function grouped(counters, list, nameOf) {
-  const groups = Object.create(null);
-  for (const entry of Object.values(counters).flatMap(node => node[list] ?? [])) (groups[nameOf(entry)] ??= []).push(entry);
-  return sorted(groups);
-}
-
-function limits(counters) {
-  const rows = grouped(counters, 'limits', limit => limit.name).map(([name, parts]) => {
-    const { interval, concurrent } = parts[0];
-    const rate = interval > 1000 ? `1 in ${duration(interval)}` : `${number(1000 / interval)} per second`;
-    return [name, interval ? rate : muted('any'), concurrent ?? muted('any'),
-      number(sum(parts.map(part => part.waiting))), duration(Math.max(...parts.map(part => part.longest_ms)))];
-  });
-  return card('Limits', table(['Limit', 'Rate', 'Concurrent', 'Waiting', 'Longest wait'], rows, 'No limit is declared.'));
-}
-
-function methods(counters) {
-  const rows = grouped(counters, 'methods', entry => `${entry.type}.${entry.method}`).map(([name, parts]) => {
-    const total = read => sum(parts.map(read));
-    const mean = 1000 * total(part => part.durations.sum) / total(part => part.durations.count);
-    return [code(name), number(total(part => part.outcomes.ok)), number(total(part => part.outcomes.refused)),
-      number(total(failures)), duration(mean || 0)];
-  });
-  return card('Methods since each node started',
-    table(['Method', 'Succeeded', 'Refused', 'Failed', 'Mean time'], rows, 'No method has run yet.'));
-}
-
 export function overview(_, signal) {
-  const graphs = hasActors() ? plots(signal) : null;
+  const graphs = hasActors() ? session.application.plots(signal) : null;
   const source = muted();
   const details = h('div');
   const summary = live(signal, async () => {
     const { status, counters } = await ask('overview', {}, signal);
     graphs?.add(counters);
     update(source, `${counted(status.problems.length, 'problem')}, as seen by ${status.node}`);
-    update(details, nodes(status, counters), hubs(status), hasActors() && [limits(counters), methods(counters)]);
+    update(details, nodes(status, counters), hubs(status), hasActors() && session.application.cards(counters));
     return [totals(status), problems(status)];
   }, { every: 2000 });
   return [heading('Overview', source), summary, graphs?.element, details];
