@@ -152,12 +152,21 @@ static bool has_recovered(const ph_hub *h, const record *x) {
   return uptime(h, x) >= PH_MS(has_outlived ? PH_STABLE_MS : PH_SETTLED_MS);
 }
 
+/* Some permanent children end normally as a routine. That is a failure only if the child stayed up
+ * under the code before, and has not done so since it came here. `lived` is in ns. */
+static bool is_routine_end(const ph_child *c, const record *x, uint64_t lived) {
+  bool must_stay_up =
+      c->row->testimony == PH_HAS_WORKED_HERE && c->spec->restart == PH_RESTART_PERMANENT;
+  bool has_stayed_up = lived >= PH_MS(PH_STABLE_MS) || (!x && ph__own_fact(c)->has_crashed);
+  return !must_stay_up || has_stayed_up;
+}
+
 void ph__record_crash(ph_child *c, const ph_proc *p, ph_bytes *reason) {
   ph_hub *h = c->hub;
-  if (ph_reason_clean(reason)) return;
   record *x = find(h, c->row);
   uint64_t age_s = ph_now(h->env) / PH_MS(1000) - p->born;
   uint64_t lived = x && x->ran_at ? uptime(h, x) : PH_MS(1000) * age_s;
+  if (ph_reason_clean(reason) && is_routine_end(c, x, lived)) return;
   if (lived >= PH_MS(PH_SETTLED_MS)) {
     if (x) drop(h, x);
     return;
