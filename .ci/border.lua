@@ -5,7 +5,7 @@ local border = {}
 -- The application layer. All other files belong to hubs, and may not use these.
 border.APPLICATION = {
   "limits", "once", "http", "find", "crypto", "rows", "cron", "trace", "sql", "actor", "gateway", "operator",
-  "app/in_use",
+  "app/in_use", "app/replaced_types",
 
   "testing/actors", "testing/declarations", "testing/deploy", "testing/gateway", "testing/history", "testing/http",
   "testing/main_chunk", "testing/shrink", "testing/simulation", "testing/sql", "testing/watch", "app/testing",

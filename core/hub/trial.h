@@ -59,6 +59,8 @@ typedef void ph_on_hint(void *ctx, ph_hint hint, const ph_entry *entry, ph_key i
 /* Lists this hub's hints for the node of that name, at most one of a kind for each start function.
  * `each` must not change the hub. PH_ENOMEM */
 int ph_hub_each_hint(ph_hub *h, ph_key name, ph_on_hint *each, void *ctx) PH_MUST_CHECK;
+/* No child counts as having worked on the node of that name, until it next leaves that node. */
+void ph_hub_forget_testimony(ph_hub *h, ph_key name);
 /* PH_EAGAIN: the trial has not begun. PH_ENOMEM */
 int ph_hub_take_hint(ph_hub *h, ph_hint hint, ph_key module, ph_key function,
                      ph_key id) PH_MUST_CHECK;

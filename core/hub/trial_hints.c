@@ -39,3 +39,10 @@ int ph_hub_each_hint(ph_hub *h, ph_key name, ph_on_hint *each, void *ctx) {
   ph_ranges_deinit(&s.seen);
   return err;
 }
+
+void ph_hub_forget_testimony(ph_hub *h, ph_key name) {
+  uint8_t number = ph__departed_number(h, name);
+  for (size_t i = 0; number && i < PH_BUCKETS; i++)
+    PH_EACH(ph_row, r, &h->registry.buckets[i], bucket)
+      if (r->worked_on == number) r->worked_on = 0;
+}

@@ -19,7 +19,10 @@ local function start_program(code)
     if code.crash_ms then process.send_after(code.crash_ms, process.self(), "crash") end
     return {}
   end
-  function room.handle_info() error "the bug" end
+  function room.handle_info()
+    if code.reason then process.exit(code.reason) end
+    error "the bug"
+  end
   if not code.lacks_rooms and code.bug ~= "absent" then
     function package.preload.room() return code.bug == "load" and error "the bug" or room end
   end
@@ -84,6 +87,17 @@ describe("a restarted node", function()
     assert.equal(1, (ask(cluster[1], "ready", "--wait", "60")))
   end)
 
+  it("is not ready if its permanent children end normally, unless they did so before", function()
+    local code = { crash_ms = 1000, reason = "normal" }
+    local function deploy_over(old_code)
+      local cluster <close> = open(old_code)
+      restart(cluster[1], code)
+      return probe(cluster[1], 30)
+    end
+    assert.matches("room%d+ crashes there: normal", deploy_over {})
+    assert.is_nil(deploy_over(code))
+  end)
+
   it("leaves no problem behind when the cause has passed", function()
     local cluster <close> = open()
     restart(cluster[1], {})
@@ -140,6 +154,22 @@ describe("/ready", function()
     assert.is_nil(find_obstacle(cluster[1]))
   end)
 
+  for _, code in ipairs { { bug = "absent" }, { lacks_hub = true } } do
+    it("does not wait for the operator again after a crash: " .. next(code), function()
+      local cluster <close> = open()
+      cluster[1]:run(function()
+        for i = 1, 12 do require "phub".start_child("rooms", { id = "dynamic" .. i, start = { "room", "start" } }) end
+      end)
+      cluster:sleep(1000)
+      restart(cluster[1], code)
+      assert.is_string(probe(cluster[1], 40))
+      assert.equal(0, (ask(cluster[1], "ready", "--ignore", "rejected_children")))
+      cluster[1]:kill()
+      start(cluster[1], code)
+      assert.is_nil(probe(cluster[1], 40))
+    end)
+  end
+
   it("never fails for children once it has succeeded", function()
     local cluster <close> = open()
     restart(cluster[1], { crash_ms = 10000 })
@@ -186,6 +216,51 @@ describe("a deploy of other actor types", function()
       end
     end)
   end
+
+  it("passes the rollback of an added type beside one that has no actors", function()
+    local cluster <close> = testing.cluster { seed = SEED, nodes = 1, actors = file_of("wallet", "unused") }
+    cluster:deploy(file_of("wallet", "unused", "coupon"))
+    create(cluster, "coupon")
+    cluster:deploy(file_of("wallet", "unused"))
+    assert.is_nil(probe(cluster[1], 15))
+  end)
+
+  for _, storage in ipairs { "directories", "postgresql://db/app" } do
+    it("stops for a rename until the operator accepts it, and passes its rollback: " .. storage, function()
+      local actors = { file_of "wallet", storage = storage:find ":" and storage or nil }
+      local cluster <close> = testing.cluster { seed = SEED, actors = actors, timeout = 200000 }
+      create(cluster, "wallet")
+      cluster:deploy(file_of "account")
+      create(cluster, "account")
+      for _, node in ipairs(cluster) do assert.matches("lacks the type wallet", probe(node, 10)) end
+      assert.equal(0, (ask(cluster[1], "ready", "--ignore", "rejected_children")))
+      cluster:deploy(file_of "account")
+      for _, node in ipairs(cluster) do assert.is_nil(probe(node, 20)) end
+      cluster:deploy(file_of "wallet", { nodes = { 1 } })
+      assert.is_nil(probe(cluster[1], 20))
+    end)
+  end
+
+  it("does not take a node with its own types for a rename once it has been ready", function()
+    local cluster <close> = testing.cluster { seed = SEED, actors = file_of "wallet" }
+    cluster:deploy(file_of "coupon", { nodes = { 3 } })
+    assert.is_nil(probe(cluster[3], 15))
+    create(cluster, "wallet")
+    cluster:deploy(file_of "coupon", { nodes = { 3 } })
+    assert.is_nil(probe(cluster[3], 15))
+  end)
+
+  it("stops for a rename on a single node, also after a call and a restart", function()
+    local cluster <close> = testing.cluster { seed = SEED, nodes = 1, actors = file_of "wallet" }
+    create(cluster, "wallet")
+    cluster:deploy(file_of "account")
+    create(cluster, "account")
+    cluster:deploy(file_of "account")
+    assert.matches("lacks the type wallet", probe(cluster[1], 10))
+    assert.equal(0, (ask(cluster[1], "ready", "--ignore", "undeclared_type")))
+    cluster:deploy(file_of "account")
+    assert.is_nil(probe(cluster[1], 10))
+  end)
 end)
 
 describe("phub status", function()

@@ -243,6 +243,7 @@ local questions = {
   problems_here = function(_, its_hubs) return problems.report_for(its_hubs) end,
   trial = function(_, ignored) return trial.press(ignored or {}) end,
   trial_hints = function(_, name) return require "phub.inspect.trial_hints".for_node(name) end,
+  forget_trial_hints = function(_, name) return require "phub.inspect.trial_hints".forget_node(name) end,
   children = function(say, filter) return inspect.children(filter, say) end,
   why = function(_, id, hub_id) return inspect.why(id, hub_id) end,
   traces = function(_, id, hub_id) return inspect.traces(id, hub_id) end,

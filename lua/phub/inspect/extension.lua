@@ -9,6 +9,7 @@ local application_layer = require "phub.internal.application_layer"
 ---@field recent_errors fun(): phub.inspect.recent_error[]  for this node's report
 ---@field add_to_status fun(status: phub.inspect.status, reports: table<string, phub.problems.report>)
 ---@field find_rename fun(): phub.problem.finding|false|nil  of a stored type; nil: the cluster cannot tell now
+---@field accept_renames fun()  may wait
 ---@field totals string[][]  see metrics.totals
 ---@field add_totals fun(values: table<string, number>)
 ---@field write_metrics fun(lines: string[])  for Prometheus
@@ -33,6 +34,7 @@ local HUBS_ALONE = {
   recent_errors = function() return {} end,
   add_to_status = nothing,
   find_rename = function() return false end,
+  accept_renames = nothing,
   totals = {},
   add_totals = nothing,
   write_metrics = nothing,

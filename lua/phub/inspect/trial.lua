@@ -265,6 +265,17 @@ local function add_hub(answer, hub)
 end
 
 local has_passed = false
+local is_accepted = {} ---@type table<string, true>  by the kind of problem
+
+-- Otherwise the node's next start, even after a crash, would wait for the operator again.
+---@param ignored table<string, true>
+local function accept(ignored)
+  local kind = ignored.rejected_children and "rejected_children" or "undeclared_type"
+  if is_accepted[kind] then return end
+  extension.accept_renames()
+  if ignored.rejected_children then trial_hints.withdraw() end
+  is_accepted[kind] = true
+end
 
 --- Drives the trial on, and judges it. An operator who ignores its problems also lets the node pass for /ready.
 ---@param ignored table<string, true>  kinds of problems
@@ -275,6 +286,7 @@ function trial.press(ignored)
     allows_renames = true
     next_inquiry = 0
     renamed = nil
+    if not answer.node_obstacle then accept(ignored) end
   end
   if ignored.rejected_children then
     has_passed = true

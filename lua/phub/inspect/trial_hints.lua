@@ -42,6 +42,17 @@ function trial_hints.from_nodes()
   return by_hub, is_complete
 end
 
+--- Forgets which children have worked on a node.
+---@param name string  of that node
+---@return true
+function trial_hints.forget_node(name)
+  for _, hub in ipairs(core.hubs()) do core.hub_forget_testimony(hub, name) end
+  return true
+end
+
+--- Has the other nodes forget which children worked on this one before its restart.
+function trial_hints.withdraw() ask.some(core.node_list(), { "forget_trial_hints", core.node_self() }, ASK_MS) end
+
 -- Ids that differ only after a colon or in their digits most likely have the same start function.
 ---@param id string
 ---@return string

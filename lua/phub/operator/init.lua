@@ -37,6 +37,7 @@ return {
   recent_errors = recent_errors.here,
   add_to_status = add_to_status,
   find_rename = renames.find,
+  accept_renames = renames.accept,
   totals = metrics.TOTALS,
   add_totals = metrics.add_totals,
   write_metrics = metrics.write,

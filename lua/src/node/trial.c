@@ -108,6 +108,14 @@ static int hub_hints(lua_State *L) {
   return lph_resting(lph_get(L), L, push_hints);
 }
 
+/* hub_forget_testimony(hub, node) */
+static int hub_forget_testimony(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  ph_key name = check_key(L, 2);
+  if (hub) ph_hub_forget_testimony(hub->h, name);
+  return 0;
+}
+
 /* hub_take_hint(hub, kind, module, function, id) -> true, or nil, err */
 static int hub_take_hint(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
@@ -119,7 +127,10 @@ static int hub_take_hint(lua_State *L) {
   return 1;
 }
 
-const luaL_Reg lph_trial_functions[] = {
-    {"hub_verdicts", hub_verdicts},   {"hub_press_trial", hub_press_trial},
-    {"hub_elders", hub_elders},       {"hub_hints", hub_hints},
-    {"hub_take_hint", hub_take_hint}, {NULL, NULL}};
+const luaL_Reg lph_trial_functions[] = {{"hub_verdicts", hub_verdicts},
+                                        {"hub_press_trial", hub_press_trial},
+                                        {"hub_elders", hub_elders},
+                                        {"hub_hints", hub_hints},
+                                        {"hub_take_hint", hub_take_hint},
+                                        {"hub_forget_testimony", hub_forget_testimony},
+                                        {NULL, NULL}};

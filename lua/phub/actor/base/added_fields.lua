@@ -4,9 +4,11 @@
 -- The record has a line "TYPE VERSION" for each state_version that has started, and "TYPE VERSION FIELD" for each field
 -- that its `state` has ever had. So the first start of a version passes, and so does code that has run before.
 -- "TYPE VERSION <HIGHER" says that the version has started after that higher one, and so is no rollback any more.
+-- app/replaced_types.lua has further lines.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local registry = require "phub.actor.base.registry"
+local replaced_types = require "phub.app.replaced_types"
 
 local added_fields = {}
 
@@ -19,6 +21,7 @@ local UNAVAILABLE = "the fields of state cannot be %s, so a deploy that adds one
 local record ---@type phub.actor.field_record?
 local known = {} ---@type phub.actor.field_lines
 local is_stored = true -- the record has all of `known`
+local is_new = true -- it was empty when this code started
 
 ---@alias phub.actor.declared_fields
 ---| { name: string, state_version: integer, state_fields: string[], defaults: table? }
@@ -96,7 +99,7 @@ end
 ---@param given? phub.actor.field_record
 ---@return string? refusal  with the place of the type
 function added_fields.check(given)
-  record, known = nil, {}
+  record, known, is_new = nil, {}, true
   if not given then return nil end
   local lines, problem = given.read()
   if not lines then
@@ -106,20 +109,36 @@ function added_fields.check(given)
   record, known, is_stored = given, lines, true
   local may_lack_lines = given.is_local and (not next(known) or first_refusal())
   if may_lack_lines then add_lines_of_peers() end
+  is_new = not next(known)
   return first_refusal()
 end
 
+local function write()
+  if is_stored or not record then return end
+  is_stored = true
+  local is_written, problem = record.write(known)
+  if not is_written then core.log("warn", UNAVAILABLE:format("recorded", tostring(problem))) end
+end
+
+ask.handle("type_record", function() return { lines = known, is_new = is_new } end)
+
+ask.handle("add_to_type_record", function(_, lines)
+  for _, line in ipairs(lines) do add(line) end
+  write()
+  return true
+end)
+
 --- Adds the declared types to the record, once they have passed.
 function added_fields.store()
+  local declared = {}
+  for _, def in ipairs(registry.all()) do declared[def.name] = true end
+  for _, line in ipairs(replaced_types.lines_of_start(known, declared)) do add(line) end
   for _, def in ipairs(registry.all()) do
     add(line_of(def))
     add(rollback_line(def) or line_of(def))
     for _, field in ipairs(def.state_fields) do add(line_of(def, field)) end
   end
-  if is_stored or not record then return end
-  is_stored = true
-  local is_written, problem = record.write(known)
-  if not is_written then core.log("warn", UNAVAILABLE:format("recorded", tostring(problem))) end
+  write()
 end
 
 return added_fields
