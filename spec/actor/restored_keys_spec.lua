@@ -148,6 +148,18 @@ describe("the keys of steps", function()
     assert.same({ 5, 0 }, { #restored:requests(), count_shared(first, restored:requests()) })
   end)
 
+  it("differ for overdue timers that set each other within one millisecond", function()
+    local site <close> = start([[
+      function Plan:rally(side)
+        self.ticks = self.ticks + 1
+        if self.ticks < 20 then actor.at(0, "rally", not side) end
+        Till(1, { cast = true }):charge "tick"
+      end ]], { delays = { network = 0, sync = 0 } })
+    site:call("rally", true)
+    site.cluster:sleep(MINUTE)
+    assert.equal(3 * 20, #site:requests())
+  end)
+
   it("differ for timers that are set again at once, and for ticks that a clock repeats", function()
     local site <close> = start([[
       function Plan:begin()

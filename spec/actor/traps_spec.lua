@@ -221,6 +221,16 @@ describe("a timer", function()
     end)
   end
 
+  it("beside a schedule is restored from a stored backup", function()
+    local FOLDER = "spec/samples/second-timer/"
+    local cluster <close> = testing.cluster { nodes = 1, actors = FOLDER .. "app.lua", from = FOLDER .. "backup.phub" }
+    local function runs() return cluster[1]:run(function() return actor "job"(1):get() end) end
+    cluster:sleep(120000)
+    assert.same({ "report" }, runs())
+    cluster:sleep(3600000)
+    assert.same({ "report", "report" }, runs())
+  end)
+
   it("beside a schedule is read from its stored name", function()
     assert.same({ "run", "ann", { 1 }, n = 3 }, require "phub.actor.timers.timer_names".decode 'run("ann",{1=1}) once')
   end)
