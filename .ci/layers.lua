@@ -27,7 +27,8 @@
 
 local LAYERS = { "base", "wire", "net", "cluster", "proc", "topic", "hub", "storage" }
 local ROOMS = { "base", "registry", "members", "placement", "durable", "find", "mail", "children", "requests",
-  "moves", "invariants", "reconcile", "sync", "storage", "quorum", "strategies", "view" } -- and then core/hub itself
+  "moves", "invariants", "reconcile", "sync", "storage", "quorum", "strategies", "view" }
+local ABOVE_ROOMS = { life = true, reports = true, memdb = true, test = true } -- and internal.h
 local DURABLE = { "backend", "value", "background", "peers", "store", "ship", "paxos", "membership", "database" }
 local PRIVATE = { ["hub/durable/paxos/writer.h"] = true, ["hub/durable/membership/private.h"] = true }
 local EXPORTED = { ["hub/durable/durable.h"] = true, ["hub/durable/saver.h"] = true,
@@ -38,14 +39,14 @@ local STORAGE_PARTS = { sqlite = "engine", postgres = "engine", keys = "format" 
 local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
   "find", "io", "library", "httpd", "gateway", "node", "testing" }
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
-local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/once.h"] = true, ["hub/state.h"] = true,
-  ["hub/news.h"] = true,
-  ["hub/conversion.h"] = true,
-  ["hub/release.h"] = true, ["hub/rows.h"] = true, ["hub/stats.h"] = true, ["hub/strategy.h"] = true,
-  ["hub/database.h"] = true, ["hub/memdb.h"] = true, ["hub/fields.h"] = true, ["hub/find.h"] = true,
-  ["hub/backup.h"] = true, ["hub/verify.h"] = true, ["hub/uptime.h"] = true, ["hub/memory.h"] = true,
-  ["hub/copies.h"] = true, ["hub/inspect.h"] = true, ["hub/rejections.h"] = true,
-  ["hub/segment.h"] = true, ["hub/blockage.h"] = true, ["hub/trial.h"] = true }
+local PUBLIC = { "^hub/host/.*%.h$", "^hub/reports/.*%.h$", "^hub/memdb/memdb%.h$" }
+
+local function is_public(included)
+  for _, pattern in ipairs(PUBLIC) do
+    if included:find(pattern) then return true end
+  end
+  return false
+end
 
 local function ranks(names)
   local rank = {}
@@ -136,7 +137,7 @@ local function check_own_include(path, line, where, included)
   local folder = path:match("^(.*/test/)")
   if folder and not included:find("/") and exists(folder .. included) then return end
   local to = place("core/" .. included)
-  if is_public_only(where) and to == "hub" and not PUBLIC[included] then
+  if is_public_only(where) and to == "hub" and not is_public(included) then
     problem("%s:%d: includes %s, which is private to core/hub", path, line, included)
   end
   check_storage_use(path, "core/" .. included, ("%s:%d: includes %s"):format(path, line, included))
@@ -164,9 +165,9 @@ end
 local function room_rank(path)
   local inner = path:match("^core/hub/(.*)$")
   if not inner then return nil end
-  if PUBLIC["hub/" .. inner] then return 0 end
+  if is_public("hub/" .. inner) then return 0 end
   local room = inner:match("^([^/]+)/")
-  if not room or room == "test" then return #ROOMS + 1 end
+  if not room or ABOVE_ROOMS[room] then return #ROOMS + 1 end
   return ROOM_RANK[room]
 end
 

@@ -7,7 +7,7 @@ local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
 local CHILDREN, CALLERS, ORDERS, IMPORT_MS = 200, 200, 2000, 1200000
-local WRITE, CREATE, CLAIM, SAVE = 1, 1, 4, 6 -- see core/hub/database.h
+local WRITE, CREATE, CLAIM, SAVE = 1, 1, 4, 6 -- see core/hub/host/database.h
 
 local function pack(...)
   local parts = {}

@@ -1,4 +1,4 @@
--- The contract of core/hub/database.h. The same examples run on the simulated database and on PostgreSQL, and both have to
+-- The contract of core/hub/host/database.h. The same examples run on the simulated database and on PostgreSQL, and both have to
 -- give the same replies to random requests. PHUB_SPEC_FULL=1 sends more of these, and PHUB_SPEC_SEED=n others.
 local core = require "phub.core"
 local database_session = require "spec.support.database_session"

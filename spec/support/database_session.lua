@@ -1,4 +1,4 @@
--- Sends the requests of core/hub/database.h over a connection from core.database_connect.
+-- Sends the requests of core/hub/host/database.h over a connection from core.database_connect.
 local core = require "phub.core"
 
 local WRITE, READ = 1, 2

@@ -13,7 +13,7 @@
 #define PH_HUB_EVENT_H
 
 #include "base/list.h"
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 
 /* name, key of its hook, form of its data */
 #define PH_EVENT_MAP(X)                                                                            \

@@ -1,4 +1,4 @@
-#include "hub/fields.h"
+#include "hub/host/fields.h"
 
 #include <float.h>
 #include <inttypes.h>

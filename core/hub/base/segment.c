@@ -1,4 +1,4 @@
-#include "hub/segment.h"
+#include "hub/host/segment.h"
 
 enum { BIN_8 = 0xc4, UINT_32 = 0xce };
 enum { LETTER_AT = 2, NUMBER_AT = 3, CHECKSUM_AT = 11 }; /* in a key */

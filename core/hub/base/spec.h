@@ -30,7 +30,7 @@ typedef struct ph_spec {
   ph_restart restart;
   bool supervisor;               /* type */
   bool durable;                  /* its state outlives its node: durable/durable.h */
-  bool exactly_once;             /* see hub/once.h */
+  bool exactly_once;             /* see hub/host/once.h */
   bool has_durable;              /* that field was given, true or false */
   bool has_shutdown;             /* likewise */
   uint64_t sleep_after;          /* ms without a callback, see children/sleep.c; 0: never */

@@ -6,8 +6,8 @@
  *
  * The series of failures ends when the child has gone for more than 30 s without one. That time
  * runs from the first start or sleep after a failure, and across instances. */
+#include "hub/host/state.h"
 #include "hub/internal.h"
-#include "hub/state.h"
 
 enum {
   QUICK = 3,

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
+#include "hub/host/state.h"
 #include "hub/internal.h"
-#include "hub/state.h"
 
 /* ---- The record */
 

@@ -1,7 +1,7 @@
 /* Reports each state that a handover loses: in the log, in a counter, and to the drains under way.
  * Durable children have their own reports (durable/store/report.c). */
+#include "hub/host/state.h"
 #include "hub/internal.h"
-#include "hub/state.h"
 
 bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c) {
   if (!ph__keeps_state_of(h, c) || c->spec->durable) return false;

@@ -1,4 +1,4 @@
-#include "hub/memory.h"
+#include "hub/reports/memory.h"
 #include "hub/internal.h"
 
 enum { RECORD_OVERHEAD = 60 };

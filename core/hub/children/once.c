@@ -1,5 +1,5 @@
-/* Children with `exactly_once`: see hub/once.h. */
-#include "hub/once.h"
+/* Children with `exactly_once`: see hub/host/once.h. */
+#include "hub/host/once.h"
 #include "hub/internal.h"
 
 bool ph_hub_is_stopping(const ph_hub *h) {

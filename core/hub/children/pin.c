@@ -14,8 +14,8 @@
  */
 #include <string.h>
 
+#include "hub/host/once.h"
 #include "hub/internal.h"
-#include "hub/once.h"
 
 enum { LOOK_MS = 20, ASK_MS = 1000, LACKS_MS = 100 };
 enum { KEEP_MS = 5000 };    /* after a success, for a withdrawal that has crossed the answer */

@@ -1,4 +1,4 @@
-/* Notes the moves and restarts of this node's children: see hub/inspect.h. */
+/* Notes the moves and restarts of this node's children: see hub/reports/inspect.h. */
 #include <stdio.h>
 #include <string.h>
 

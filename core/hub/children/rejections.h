@@ -1,6 +1,6 @@
 /* The last fault of each child that has failed on this node. A record outlasts the child's stay
- * here, and ends when the failed step succeeds or the child is stopped. hub/rejections.h reads
- * them.
+ * here, and ends when the failed step succeeds or the child is stopped. hub/reports/rejections.h
+ * reads them.
  *
  * A node that has just restarted knows nothing of the past. So the holder of a child gives
  * testimony with its snapshot (testimony.c). */
@@ -8,7 +8,7 @@
 #define PH_HUB_CHILDREN_REJECTIONS_H
 
 #include "hub/members/members.h"
-#include "hub/rejections.h"
+#include "hub/reports/rejections.h"
 
 enum { PH_DEPARTED_NAMES = 63 }; /* ph_row.worked_on is the place of one, plus 1 */
 enum {

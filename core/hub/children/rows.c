@@ -1,4 +1,4 @@
-#include "hub/rows.h"
+#include "hub/host/rows.h"
 #include "hub/internal.h"
 
 bool ph_child_next_row(const ph_child *c, ph_index_iter *it, ph_named *out) {

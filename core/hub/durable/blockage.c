@@ -1,5 +1,5 @@
-/* Finds out for which nodes children wait, and puts that into words: see hub/blockage.h. */
-#include "hub/blockage.h"
+/* Finds out for which nodes children wait, and puts that into words: see hub/reports/blockage.h. */
+#include "hub/reports/blockage.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* The entry points that concern several layers, or both backends. */
+#include "hub/host/verify.h"
 #include "hub/internal.h"
-#include "hub/verify.h"
 
 static uint64_t earlier(uint64_t a, uint64_t b) {
   return a < b ? a : b;

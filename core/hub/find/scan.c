@@ -1,4 +1,4 @@
-#include "hub/find.h"
+#include "hub/host/find.h"
 #include "hub/internal.h"
 
 enum { WORK_OF_LOAD = 50, BYTES_PER_WORK = 64 };

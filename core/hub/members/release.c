@@ -1,5 +1,5 @@
-/* Which releases the members run, and which ones the hub admits: see hub/release.h. */
-#include "hub/release.h"
+/* Which releases the members run, and which ones the hub admits: see hub/host/release.h. */
+#include "hub/host/release.h"
 #include "hub/internal.h"
 
 uint64_t ph_hub_oldest_admitted(const ph_hub *h) {

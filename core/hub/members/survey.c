@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "hub/host/news.h"
 #include "hub/internal.h"
-#include "hub/news.h"
 
 static void over(ph_timer *t) {
   ph_survey *s = PH_CONTAINER(t, ph_survey, timer);

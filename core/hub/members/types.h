@@ -7,7 +7,7 @@
 #ifndef PH_HUB_MEMBERS_TYPES_H
 #define PH_HUB_MEMBERS_TYPES_H
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 
 enum { PH_DECLARED_FIELDS = 4 };
 

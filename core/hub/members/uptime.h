@@ -1,12 +1,12 @@
-/* The count behind hub/uptime.h, which members share and store. view/probe.c advances it, and
+/* The count behind hub/host/uptime.h, which members share and store. view/probe.c advances it, and
  * durable/service.c has the part of the storages. Times are ms, moments of the monotonic clock. */
 #ifndef PH_HUB_MEMBERS_UPTIME_H
 #define PH_HUB_MEMBERS_UPTIME_H
 
-#include "hub/database.h"
+#include "hub/host/database.h"
+#include "hub/host/uptime.h"
 #include "hub/members/members.h"
 #include "hub/members/types.h"
-#include "hub/uptime.h"
 
 enum { PH_UPTIME_FIELDS = 3, PH_UPTIME_PACES = 4 };
 enum { PH_PROBE_LEAST_MS = 250, PH_PROBE_TIMEOUT_MS = 10000 };

@@ -1,8 +1,8 @@
 /* See registry/listings.h. */
 #include <string.h>
 
+#include "hub/host/release.h"
 #include "hub/internal.h"
-#include "hub/release.h"
 
 enum { MOST_ABSENT = 64 };
 

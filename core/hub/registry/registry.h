@@ -19,7 +19,7 @@
 
 #include "base/pool.h"
 #include "base/ranges.h"
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 
 enum { PH_BUCKETS = 1024, PH_ENDED_BUCKETS = 256, PH_SPOT_POOLS = 4, PH_SPOT_LEAST = 32 };
 
@@ -43,7 +43,7 @@ typedef struct ph_intent {
       proposed : 1;    /* a static child's: yields to any stop, and to a start that was asked for */
   uint32_t tagged : 1; /* a ph_tagged follows */
   uint32_t waited : 1; /* see `awaits_others` in reconcile.c */
-  uint32_t is_converted : 1; /* it was plain, and a holder may not know: hub/conversion.h */
+  uint32_t is_converted : 1; /* it was plain, and a holder may not know: hub/host/conversion.h */
   uint32_t left : 1;         /* its child has moved away from this node: drain.c */
   uint32_t unrun : 1; /* this node has heard of it as it was accepted, and has never seen it run */
   uint32_t awake : 1; /* this node has seen it run, and not asleep since */

@@ -1,7 +1,7 @@
-#include "hub/conversion.h"
+#include "hub/host/conversion.h"
 
+#include "hub/host/release.h"
 #include "hub/internal.h"
-#include "hub/release.h"
 
 /* ---- Senders */
 

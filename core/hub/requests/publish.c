@@ -1,8 +1,8 @@
 /* See requests/publish.h. */
 #include <string.h>
 
+#include "hub/host/release.h"
 #include "hub/internal.h"
-#include "hub/release.h"
 
 enum { PIECE_BYTES = 48 * 1024, ENTRY_FIELDS = 4, REVIEW_MS = 300000 };
 

@@ -1,8 +1,8 @@
 /* What starts and stops have in common at the node that asks. A request waits in the list of its
  * row, passes through the directory (durable/backend/directory.h), and goes to the arbiter of its
  * id. It is repeated after every change of view and every few seconds, until it has a result. */
-#include "hub/blockage.h"
 #include "hub/internal.h"
+#include "hub/reports/blockage.h"
 
 static const ph_req_machine *machine_of(const ph_req *q) {
   return q->op->kind == PH_OP_START ? &ph__start_machine : &ph__stop_machine;

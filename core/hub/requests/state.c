@@ -2,7 +2,7 @@
  *
  * Both go through the saver of the node that holds the child, so they are fenced and committed like
  * the child's own reads and writes. The host finds that node. */
-#include "hub/state.h"
+#include "hub/host/state.h"
 #include "hub/internal.h"
 
 bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len) {

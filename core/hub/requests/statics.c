@@ -1,7 +1,7 @@
 /* What arbiters make of the lists of static children, and how the highest list reaches each node.
  */
+#include "hub/host/release.h"
 #include "hub/internal.h"
-#include "hub/release.h"
 
 enum { SLICE = 1024, SLICE_BYTES = 64 * 1024 };
 

@@ -4,8 +4,8 @@
  * stop is bound to one start, and waits for the end of that start (remove.c). With a database, the
  * directory completes the stop. In each case the stop succeeds only when no running fact of an
  * ended number is left in view. */
+#include "hub/host/once.h"
 #include "hub/internal.h"
-#include "hub/once.h"
 
 #define TO(state) (1u << PH_STOP_##state)
 #define ENDS      (TO(DRAINING) | 1u << PH_REQ_DONE)

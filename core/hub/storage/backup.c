@@ -1,9 +1,9 @@
 /* The entries of a backup: made from the requests of an export, and loaded into a hub. */
 #include <string.h>
 
-#include "hub/backup.h"
+#include "hub/host/backup.h"
+#include "hub/host/once.h"
 #include "hub/internal.h"
-#include "hub/once.h"
 
 /* These letters are part of the file format. */
 enum { CHILD = 'C', STATE = 'S', RECORD = 'R', SLEEP = 'W', STOPPED = 'X' };

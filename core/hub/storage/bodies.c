@@ -1,5 +1,5 @@
 /* Takes the bodies of segments out of a backup's entries, and passes them on to their storage. */
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "hub/internal.h"
 
 enum { WRITE_BYTES = 2 << 20 };

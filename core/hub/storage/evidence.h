@@ -5,8 +5,8 @@
 #ifndef PH_HUB_EVIDENCE_H
 #define PH_HUB_EVIDENCE_H
 
-#include "hub/database.h"
 #include "hub/durable/durable.h"
+#include "hub/host/database.h"
 
 /* Do the storages know of all children and claims? */
 int ph__evidence_check_hub(const ph_hub *h, ph_export *to) PH_MUST_CHECK;

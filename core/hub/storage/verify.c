@@ -6,7 +6,7 @@
  *
  * Damage makes the hub write new files (durable/store/damage.h). The storage counts as repaired
  * when a whole pass over these has found nothing, and the node has all of its copies again. */
-#include "hub/verify.h"
+#include "hub/host/verify.h"
 
 #include <string.h>
 

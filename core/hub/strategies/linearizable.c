@@ -1,6 +1,6 @@
 /* Whether the strategies that a hub's members go by make its registers linearizable. */
+#include "hub/host/once.h"
 #include "hub/internal.h"
-#include "hub/once.h"
 #include "hub/strategies/strategies.h"
 
 /* An observer has a partition tolerance of its own, so it reads the one in the data. Only the

@@ -49,7 +49,7 @@ typedef struct ph_raw { /* what the state of a strategy with raw options begins 
   uint64_t hash;            /* ph_value_hash of it */
 } ph_raw;
 
-typedef struct ph_strategy { /* the table of each kind begins with this: see hub/strategy.h */
+typedef struct ph_strategy { /* the table of each kind begins with this: see hub/host/strategy.h */
   const char *name;
   uint32_t version;                           /* another one is another strategy */
   const ph_option *options;                   /* NULL: none */

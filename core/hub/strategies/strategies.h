@@ -1,4 +1,5 @@
-/* Which strategies there are, and which ones a hub goes by. What a strategy is: hub/strategy.h.
+/* Which strategies there are, and which ones a hub goes by. What a strategy is:
+ * hub/host/strategy.h.
  *
  * Each of phub's own is a file here, and is declared and named in the list of its kind in
  * selection.c. option.c: strategies as data. selection.c: those that apply. host.c: what those of
@@ -9,8 +10,8 @@
 
 #include "hub/children/children.h"
 #include "hub/children/handover.h"
+#include "hub/host/strategy.h"
 #include "hub/placement/placement.h"
-#include "hub/strategy.h"
 
 typedef struct ph_acting { /* a strategy and its state in a hub */
   const ph_strategy *is;   /* NULL: none */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 
 static ph_env env;
 static ph_node node;

@@ -17,11 +17,11 @@
 #include "base/handoff.h"
 #include "base/test/testenv.h"
 #include "cluster/cluster.h"
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
-#include "hub/memdb.h"
-#include "hub/standby.h"
+#include "hub/life/standby.h"
+#include "hub/memdb/memdb.h"
 #include "net/memnet.h"
 
 enum { HS_NODES = 64, HS_IDS = 20000 }; /* of hs_init */

@@ -1,7 +1,7 @@
 /* Members come and go: greeting, other strategies, nodes that go down, links that are made anew. */
+#include "hub/host/release.h"
 #include "hub/internal.h"
 #include "hub/mail/succession.h"
-#include "hub/release.h"
 
 enum { AHEAD_MS = 1000, NEW_MS = 100 };
 

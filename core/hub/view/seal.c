@@ -10,7 +10,7 @@
  * them it starts nothing and decides about no id.
  *
  * Nodes that are not in the view yet are asked, too: others may know what they run (hearsay.c). */
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "hub/internal.h"
 
 enum { PATIENCE_MS = 300, AGAIN_MS = 250, AT_ONCE = 32 };

@@ -6,7 +6,7 @@
 #define LPH_KEY_INDEX_H
 
 #include "base/buf.h"
-#include "hub/segment.h"
+#include "hub/host/segment.h"
 
 enum {
   LPH_KEY_DIGEST = 16,      /* bytes */

@@ -6,7 +6,7 @@
 #ifndef LPH_SEALING_H
 #define LPH_SEALING_H
 
-#include "hub/once.h"
+#include "hub/host/once.h"
 #include "storage/keys/key_record.h"
 
 /* 1: *out is the next index. 0: there is no other. */

@@ -1,4 +1,4 @@
-/* A connection to PostgreSQL that executes the requests of hub/database.h with schema.sql.
+/* A connection to PostgreSQL that executes the requests of hub/host/database.h with schema.sql.
  *
  * All functions block, and one thread at a time may use a connection. Statements are unnamed and
  * keep nothing in the server's session, so they pass through poolers in transaction mode. `why`
@@ -9,7 +9,7 @@
 #ifndef LPH_POSTGRES_H
 #define LPH_POSTGRES_H
 
-#include "hub/database.h"
+#include "hub/host/database.h"
 
 enum { LPH_PG_FORMAT = 4, LPH_PG_OLDEST = 14, LPH_PG_WHY = PH_DB_WHY, LPH_PG_COLUMNS = 6 };
 

@@ -11,7 +11,7 @@
 #ifndef LPH_CHILDREN_H
 #define LPH_CHILDREN_H
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 #include "storage/sqlite/bundle.h"
 #include "storage/sqlite/heads.h"
 #include "storage/sqlite/locator.h"

@@ -10,7 +10,7 @@
 
 #include <sqlite3.h>
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 #include "storage/sqlite/children.h"
 #include "storage/sqlite/files.h"
 #include "storage/sqlite/lookup.h"

@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 #include "storage/sqlite/bundle.h"
 #include "storage/sqlite/files.h"
 #include "storage/sqlite/sql.h"

@@ -5,7 +5,7 @@ local links = require "phub.command.base.link"
 local out = require "phub.command.base.print"
 
 local OTHERS_MS, POLL_MS = 3000, 250
-local TRIAL_MS = 30000 -- longer than the trial of a correct deploy with quick starts (core/hub/trial.h)
+local TRIAL_MS = 30000 -- longer than the trial of a correct deploy with quick starts (core/hub/host/trial.h)
 
 ---@class phub.ready.verdict
 ---@field code integer

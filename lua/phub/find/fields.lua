@@ -1,4 +1,4 @@
--- Which names and values a query may contain. They are those that core/hub/fields.h derives from a state.
+-- Which names and values a query may contain. They are those that core/hub/host/fields.h derives from a state.
 local fields = {}
 
 ---@alias phub.find.value string|number|boolean

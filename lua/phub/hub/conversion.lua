@@ -1,4 +1,4 @@
--- Makes a plain child durable, on the node that has used a durable spec for it. core/hub/conversion.h has the rules.
+-- Makes a plain child durable, on the node that has used a durable spec for it. core/hub/host/conversion.h has the rules.
 -- All who wait for one child share a process, which asks each node that has the child until its instance is durable.
 local ask = require "phub.peer.ask"
 local backoff = require "phub.internal.backoff"

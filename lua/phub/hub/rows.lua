@@ -3,7 +3,7 @@ local core = require "phub.core"
 
 local rows = {}
 
-local KIND, X, Z, A, B = 2, 3, 5, 6, 7 -- the fields of a row in core/hub/database.h
+local KIND, X, Z, A, B = 2, 3, 5, 6, 7 -- the fields of a row in core/hub/host/database.h
 local CHILD, STATE, KEYED = 1, 2, 3
 local PAGE, FIND_MS = 1000, 2000
 

@@ -11,7 +11,7 @@ local metrics = {}
 ---@field count integer
 ---@field sum number  seconds
 
----@class phub.zone_stats  see ph_zone_stats in core/hub/stats.h
+---@class phub.zone_stats  see ph_zone_stats in core/hub/reports/stats.h
 ---@field is_strict boolean
 ---@field same_zone_states integer
 ---@field voters integer
@@ -20,7 +20,7 @@ local metrics = {}
 ---@field own_voters integer
 ---@field present_elsewhere integer
 
----@class phub.blockage  see core/hub/blockage.h
+---@class phub.blockage  see core/hub/reports/blockage.h
 ---@field kind string  of the problem
 ---@field nodes integer  how many are awaited
 ---@field text string
@@ -52,7 +52,7 @@ local metrics = {}
 ---@field founding? { needed: integer, present: integer }  while there are too few members to found the cluster
 ---@field blockage? phub.blockage  while children wait for other nodes
 ---@field switch_blockage? phub.blockage  while saved states do not need a majority, as under 0.9.0
----@field counters { name: string, help: string, value: integer }[]  those of core/hub/stats.h
+---@field counters { name: string, help: string, value: integer }[]  those of core/hub/reports/stats.h
 ---@field calls phub.histogram
 ---@field call_errors table<string, integer>  by code
 ---@field commits phub.histogram

@@ -1,6 +1,6 @@
 -- Whether a node that has restarted runs its children: the answer for `phub ready`, /ready and systemd.
 --
--- Each hub tries its start functions (core/hub/trial.h). This module adds what no hub can see: a hub that the new code
+-- Each hub tries its start functions (core/hub/host/trial.h). This module adds what no hub can see: a hub that the new code
 -- has not started, and a stored actor type that it has renamed.
 local core = require "phub.core"
 local extension = require "phub.inspect.extension"

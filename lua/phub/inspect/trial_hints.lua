@@ -1,4 +1,4 @@
--- What the trial of a restarted node (core/hub/trial.h) has to learn from other nodes and from the database.
+-- What the trial of a restarted node (core/hub/host/trial.h) has to learn from other nodes and from the database.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local rows = require "phub.hub.rows"

@@ -1,4 +1,4 @@
--- Gates for rolling upgrades. A gate names the release that introduced its feature; see core/hub/release.h.
+-- Gates for rolling upgrades. A gate names the release that introduced its feature; see core/hub/host/release.h.
 local core = require "phub.core"
 
 local release = {}

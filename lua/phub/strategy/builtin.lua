@@ -43,7 +43,7 @@ end
 ---@field defaults? table<string, any>
 ---@field rules? table<string, fun(value: any): string?>
 ---@field required? string[]  options without a default
----@field single? boolean  see ph_distribution in core/hub/strategy.h
+---@field single? boolean  see ph_distribution in core/hub/host/strategy.h
 ---@field guided? boolean  likewise
 ---@field own? table<string, fun(value: any): string?>  rules for options that each node has for itself
 

@@ -3,7 +3,7 @@
 #ifndef LPH_ARGUMENTS_H
 #define LPH_ARGUMENTS_H
 
-#include "hub/strategy.h"
+#include "hub/host/strategy.h"
 #include "lphub.h"
 
 /* ---- hub.c */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "arguments/arguments.h"
-#include "hub/strategy.h"
+#include "hub/host/strategy.h"
 
 static const char name[] = "child_mapping";
 

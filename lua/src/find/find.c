@@ -3,7 +3,7 @@
 #include "arguments/arguments.h"
 #include "context/context.h"
 #include "find/selection.h"
-#include "hub/find.h"
+#include "hub/host/find.h"
 #include "wire/writer.h"
 
 #define SELECTION "phub.selection"

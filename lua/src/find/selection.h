@@ -6,7 +6,7 @@
 #ifndef LPH_SELECTION_H
 #define LPH_SELECTION_H
 
-#include "hub/fields.h"
+#include "hub/host/fields.h"
 
 enum { LPH_CONDITIONS = 32 };
 

@@ -1,6 +1,6 @@
 #include "hubs/conversion.h"
 
-#include "hub/conversion.h"
+#include "hub/host/conversion.h"
 #include "hubs/in_memory.h"
 #include "process/conversion.h"
 #include "process/lsched.h"

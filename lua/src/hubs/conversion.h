@@ -1,4 +1,4 @@
-/* The binding's part of hub/conversion.h. lua/phub/hub/conversion.lua has the requests. */
+/* The binding's part of hub/host/conversion.h. lua/phub/hub/conversion.lua has the requests. */
 #ifndef LPH_HUBS_CONVERSION_H
 #define LPH_HUBS_CONVERSION_H
 

@@ -1,7 +1,7 @@
 #include "hubs/in_memory.h"
 
 #include "context/context.h"
-#include "hub/state.h"
+#include "hub/host/state.h"
 
 /* A hub may start before its node does. */
 bool lph_refuses_savers(const lph_hub *hub) {

@@ -5,7 +5,7 @@
  * first, all at once. */
 #include <string.h>
 
-#include "hub/news.h"
+#include "hub/host/news.h"
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
 #include "process/outbox.h"

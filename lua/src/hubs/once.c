@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "hub/once.h"
+#include "hub/host/once.h"
 #include "hubs/hubs.h"
 #include "proc/pacer.h"
 #include "process/once.h"

@@ -1,7 +1,7 @@
 /* Starts and stops: operations, from the call to the answer. What may be long is done in pieces. */
 #include <string.h>
 
-#include "hub/once.h"
+#include "hub/host/once.h"
 #include "hubs/hubs.h"
 #include "hubs/result.h"
 #include "preempt/pieces.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "context/context.h"
-#include "hub/memory.h"
+#include "hub/reports/memory.h"
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
 

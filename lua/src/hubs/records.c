@@ -1,7 +1,7 @@
 /* Reads the records of a server that are not loaded with its state. Idempotency keys exist only in
  * the register, so they cost Lua no memory and a restart no time. */
-#include "hub/once.h"
-#include "hub/uptime.h"
+#include "hub/host/once.h"
+#include "hub/host/uptime.h"
 #include "hubs/hubs.h"
 #include "hubs/key_queue.h"
 #include "hubs/once.h"
@@ -166,7 +166,7 @@ static int key_holders(lua_State *L) {
   return 2;
 }
 
-/* hub_uptime(hub) -> the era, ms and lag of hub/uptime.h; zeros if the hub has ended */
+/* hub_uptime(hub) -> the era, ms and lag of hub/host/uptime.h; zeros if the hub has ended */
 static int hub_uptime(lua_State *L) {
   const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   ph_uptime_reading uptime = hub ? ph_hub_uptime(hub->h) : (ph_uptime_reading){0};

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hub/rows.h"
+#include "hub/host/rows.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
 #include "values/values.h"

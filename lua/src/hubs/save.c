@@ -1,5 +1,5 @@
 /* process.save and process.saved: children that save their state themselves. */
-#include "hub/state.h"
+#include "hub/host/state.h"
 #include "hubs/hubs.h"
 #include "hubs/in_memory.h"
 #include "process/lsched.h"

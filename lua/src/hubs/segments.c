@@ -2,7 +2,7 @@
  * names a segment by the packed key of its record.
  *
  * A server that has lost its register has no records. Its functions then return false. */
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
 #include "process/lsched.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "hub/state.h"
+#include "hub/host/state.h"
 #include "hubs/hubs.h"
 #include "hubs/in_memory.h"
 #include "hubs/once.h"

@@ -2,7 +2,7 @@
  * they are read in pieces: all are checked first, then the hub begins, and gets them. */
 #include <string.h>
 
-#include "hub/trial.h"
+#include "hub/host/trial.h"
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
 #include "process/lsched.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hub/state.h"
+#include "hub/host/state.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
 #include "hubs/rows.h"

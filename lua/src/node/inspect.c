@@ -1,8 +1,8 @@
 /* Reads of the node's state for lua/phub/inspect: counters, statistics of hubs, blocked calls. */
 #include "base/log.h"
-#include "hub/blockage.h"
-#include "hub/stats.h"
-#include "hub/verify.h"
+#include "hub/host/verify.h"
+#include "hub/reports/blockage.h"
+#include "hub/reports/stats.h"
 #include "hubs/hubs.h"
 #include "node/node.h"
 #include "process/async.h"

@@ -2,7 +2,7 @@
 #ifndef LPH_NODE_H
 #define LPH_NODE_H
 
-#include "hub/rejections.h"
+#include "hub/reports/rejections.h"
 #include "process/lsched.h"
 
 /* node.c, ask.c */

@@ -2,8 +2,8 @@
  * process. Those that walk the core's lists run while the collector rests, so no finalizer can
  * change the lists. States, messages and coroutines are handed to Lua as they are, and not as
  * copies. */
-#include "hub/inspect.h"
-#include "hub/stats.h"
+#include "hub/reports/inspect.h"
+#include "hub/reports/stats.h"
 #include "hubs/child.h"
 #include "node/node.h"
 #include "proc/inspect.h"

@@ -1,7 +1,7 @@
 /* The children that fail on this node, and the members that are gone, for lua/phub/inspect. */
-#include "hub/rejections.h"
+#include "hub/reports/rejections.h"
 
-#include "hub/stats.h"
+#include "hub/reports/stats.h"
 #include "hubs/child.h"
 #include "hubs/hubs.h"
 #include "node/node.h"

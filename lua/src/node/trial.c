@@ -1,5 +1,5 @@
 /* The trials of this node's hubs, for lua/phub/inspect/trial.lua. */
-#include "hub/trial.h"
+#include "hub/host/trial.h"
 
 #include "hubs/hubs.h"
 #include "node/node.h"

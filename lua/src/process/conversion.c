@@ -1,6 +1,6 @@
 #include "process/conversion.h"
 
-#include "hub/conversion.h"
+#include "hub/host/conversion.h"
 #include "process/lsched.h"
 #include "process/save.h"
 

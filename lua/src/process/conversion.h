@@ -1,5 +1,6 @@
-/* A plain gen_server becomes durable (core/hub/conversion.h). The request is a PH_C_SAVE that waits
- * for an answer, so the server prepares its state as for any save. After a failure it goes on. */
+/* A plain gen_server becomes durable (core/hub/host/conversion.h). The request is a PH_C_SAVE that
+ * waits for an answer, so the server prepares its state as for any save. After a failure it goes
+ * on. */
 #ifndef LPH_PROCESS_CONVERSION_H
 #define LPH_PROCESS_CONVERSION_H
 
@@ -14,8 +15,8 @@ bool lph_convert(lua_State *L, lph_task *t, int idx);
 /* Answers it after prepare_handover_state has raised the error on the top. */
 void lph_conversion_raised(lua_State *L, lph_task *t, int status);
 
-/* For a result of hub/conversion.h, pushes true (durable), false (try again), or nil and an error.
- * Returns their number. */
+/* For a result of hub/host/conversion.h, pushes true (durable), false (try again), or nil and an
+ * error. Returns their number. */
 int lph_push_conversion_result(lua_State *L, int err, const char *why);
 
 #endif

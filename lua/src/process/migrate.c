@@ -1,6 +1,6 @@
 #include "process/migrate.h"
 
-#include "hub/rejections.h"
+#include "hub/reports/rejections.h"
 #include "values/versioned.h"
 
 /* the stack of the callback */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 #include "process/once.h"
 
 /* ---- Taps ------------------------------------------------------------------------------------ */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 
 static void push_function(lua_State *L, const char *module, const char *name) {
   luaL_checkstack(L, 14, NULL);

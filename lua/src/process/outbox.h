@@ -10,7 +10,7 @@
 #ifndef LPH_OUTBOX_H
 #define LPH_OUTBOX_H
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 #include "process/lsched.h"
 
 typedef struct lph_effect lph_effect;

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 #include "process/heritage.h"
 #include "process/once.h"
 #include "process/outbox.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hub/once.h"
+#include "hub/host/once.h"
 #include "process/handover.h"
 #include "process/once.h"
 #include "values/sharing.h"

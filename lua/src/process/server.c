@@ -3,7 +3,7 @@
  * empty or the turn's time is over; it keeps it only while a callback waits. */
 #include <string.h>
 
-#include "hub/state.h"
+#include "hub/host/state.h"
 #include "process/conversion.h"
 #include "process/gate.h"
 #include "process/handover.h"

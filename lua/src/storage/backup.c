@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "context/context.h"
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "storage/identity.h"
 #include "storage/password.h"
 #include "storage/postgres/libpq.h"
@@ -36,7 +36,7 @@ static int result(lua_State *L, int err) {
   return 1;
 }
 
-/* ---- A running hub: see hub/backup.h */
+/* ---- A running hub: see hub/host/backup.h */
 
 static void set_boolean(lua_State *L, const char *name, bool value) {
   lua_pushboolean(L, value);

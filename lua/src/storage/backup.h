@@ -3,7 +3,7 @@
 #define LPH_BACKUP_H
 
 #include "arguments/arguments.h"
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "storage/postgres/postgres.h"
 
 /* The id of hubs that only hold data and get no turn. A hub greets the nodes that the command is

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "context/context.h"
-#include "hub/segment.h"
+#include "hub/host/segment.h"
 #include "storage/backup.h"
 #include "storage/sqlite/sql.h"
 

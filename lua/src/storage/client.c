@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/thread.h"
-#include "hub/memdb.h"
+#include "hub/memdb/memdb.h"
 #include "process/lsched.h"
 #include "storage/postgres/postgres.h"
 #include "wire/writer.h"

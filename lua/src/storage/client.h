@@ -4,7 +4,7 @@
 #define LPH_CLIENT_H
 
 #include "arguments/arguments.h"
-#include "hub/database.h"
+#include "hub/host/database.h"
 
 /* client_open(target, hub_id) -> a client that connects and creates the schema if need be; nothing
  * if the node is simulated or has that hub. client_connects(client) -> whether it still does. */

@@ -1,6 +1,6 @@
 /* Lua's access to a hub's rows in the database: reads through a running hub, for `phub why` and
  * `phub state export`, and connections of their own, for the contract test. */
-#include "hub/memdb.h"
+#include "hub/memdb/memdb.h"
 #include "storage/client.h"
 #include "storage/import.h"
 #include "storage/postgres/postgres.h"
@@ -47,7 +47,7 @@ static void has_read(ph_hub *h, ph_query *q, int err) {
 }
 
 /* database_read(hub, "find"|"load"|"list"|"token", id[, "timers"|"all"|"bare"]) -> a future of the
- * rows, as in hub/database.h; or nil, err. */
+ * rows, as in hub/host/database.h; or nil, err. */
 static int database_read(lua_State *L) {
   static const char *const names[] = {"find", "load", "list", "token", NULL};
   static const int64_t kinds[] = {PH_DB_FIND, PH_DB_LOAD, PH_DB_LIST, PH_DB_TOKEN};

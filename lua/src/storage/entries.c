@@ -7,8 +7,8 @@
 
 #include "base/index.h"
 #include "context/context.h"
-#include "hub/backup.h"
-#include "hub/segment.h"
+#include "hub/host/backup.h"
+#include "hub/host/segment.h"
 #include "storage/backup.h"
 #include "storage/sqlite/sql.h"
 

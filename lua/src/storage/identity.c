@@ -4,7 +4,7 @@
 #include <uv.h>
 
 #include "context/context.h"
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "storage/client.h"
 #include "storage/postgres/libpq.h"
 #include "storage/sqlite/files.h"

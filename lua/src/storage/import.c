@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "storage/backup.h"
 #include "storage/client.h"
 #include "storage/postgres/postgres.h"

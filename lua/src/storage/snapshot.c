@@ -8,7 +8,7 @@
  * show which children have lost any, and the other children stay usable. In the table `segments`,
  * one row without a checksum stands for such rows. */
 
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "net/tcp/loop.h"
 #include "storage/backup.h"
 #include "storage/sqlite/database.h"

@@ -1,6 +1,6 @@
 /* Migration strategies written in Lua: the children that are to go are gathered, and handed to a
  * process in batches (lua/phub/strategy/departures.lua). */
-#include "hub/once.h"
+#include "hub/host/once.h"
 #include "strategy/own.h"
 
 enum { MAX_DEFER_MS = 600000 };

@@ -1,7 +1,8 @@
 /* Strategies written in Lua.
  *
  * own.c: the hub's copies of them, and calls of their methods. distribution.c, redundancy.c,
- * migration.c, synchronization.c, partition.c: what the core asks them (core/hub/strategy.h). */
+ * migration.c, synchronization.c, partition.c: what the core asks them (core/hub/host/strategy.h).
+ */
 #ifndef LPH_OWN_H
 #define LPH_OWN_H
 

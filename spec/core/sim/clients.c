@@ -1,6 +1,6 @@
 #include "clients.h"
 
-#include "hub/once.h"
+#include "hub/host/once.h"
 #include "hub/test/linearizability.h"
 
 enum { IN_USE = 4, PER_CHILD = 3, CLIENTS = IN_USE * PER_CHILD };

@@ -1,6 +1,6 @@
 /* At rest some nodes are down. Nobody can say whether they come back, so now and then one of the
  * others is told that they have gone for good (node.forget). */
-#include "hub/stats.h"
+#include "hub/reports/stats.h"
 #include "sim.h"
 
 enum { FORGET_MS = 61000, LOST_MS = 12000, REMEDY_MS = 1000 };

@@ -8,7 +8,7 @@
  * no node may report a lost state. The operator sees only what hub.h and stats.h offer to a host.
  */
 #include "clients.h"
-#include "hub/stats.h"
+#include "hub/reports/stats.h"
 
 enum { OBSERVER = 0, SPARE_MEMBERS = 2, SERIES = 8, PATIENCE_MS = 120000, POLL_MS = 20 };
 enum { REPEATS = 10, REPEAT_MS = 5000 };

@@ -6,8 +6,8 @@
  *
  * The database keeps each loss until an operator accepts it, and every hub reads them with its
  * survey of the sessions. */
+#include "hub/host/verify.h"
 #include "hub/internal.h"
-#include "hub/verify.h"
 
 enum { MOST_TRIES = 10, MOST_DELAY_MS = 2000 };
 

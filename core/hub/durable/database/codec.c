@@ -1,5 +1,5 @@
 /* The encoding of requests and replies. Bytes are written as strings, which Lua can produce too. */
-#include "hub/database.h"
+#include "hub/host/database.h"
 #include "wire/writer.h"
 
 enum { ROW_FIELDS = 7 };

@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hub/backup.h"
 #include "hub/durable/membership/private.h"
+#include "hub/host/backup.h"
 #include "hub/internal.h"
 
 enum { LOG_FIRST_MS = 2000, LOG_AGAIN_MS = 60000 };

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "hub/durable/membership/private.h"
+#include "hub/host/verify.h"
 #include "hub/internal.h"
-#include "hub/verify.h"
 
 enum {
   CHECK_MS = 20,

@@ -5,8 +5,8 @@
  *
  * The id of its cluster comes from the file, and is the restore's origin. The founders draw a new
  * id, and keep the origin as that of their previous cluster. */
-#include "hub/backup.h"
 #include "hub/durable/membership/private.h"
+#include "hub/host/backup.h"
 #include "hub/internal.h"
 
 enum {

@@ -1,8 +1,8 @@
-/* Decides when a rolling upgrade may end: see hub/release.h. */
+/* Decides when a rolling upgrade may end: see hub/host/release.h. */
 #include <string.h>
 
+#include "hub/host/release.h"
 #include "hub/internal.h"
-#include "hub/release.h"
 
 static bool knows_cluster(const ph_hub *h) {
   if (ph__observes(h)) return h->members.hellos > 0;

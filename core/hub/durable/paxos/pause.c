@@ -1,9 +1,9 @@
-/* A pause of this node's commits and claims: see hub/backup.h.
+/* A pause of this node's commits and claims: see hub/host/backup.h.
  *
  * Writes still reach seconds and disks, but no reply or message that depends on them leaves. So
  * while all members pause, their storages can be read at different moments. */
-#include "hub/backup.h"
 #include "hub/durable/paxos/writer.h"
+#include "hub/host/backup.h"
 #include "hub/internal.h"
 
 /* Without a roster, a stalled member could resume and commit alone, unnoticed by the others. */

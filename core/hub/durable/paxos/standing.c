@@ -7,9 +7,9 @@
  * These feeds hold nothing of the scheduler's budget. Each peer has its own queues instead, so a
  * slow one delays only its own caches. *Checks* of existing caches do not queue behind *fills* of
  * new ones, since those caches would expire meanwhile. */
-#include "hub/copies.h"
 #include "hub/durable/paxos/feed.h"
 #include "hub/internal.h"
+#include "hub/reports/copies.h"
 
 enum {
   REVIEW_MS = 1000, /* and 1 ms for each writer, */

@@ -1,8 +1,8 @@
 /* Sends large copies in pieces: see ship.h. */
-#include "hub/copies.h"
 #include "hub/durable/store/stream.h"
 #include "hub/durable/value/delta.h"
 #include "hub/internal.h"
+#include "hub/reports/copies.h"
 
 enum {
   WINDOW = 8,          /* pieces without an acknowledgement */

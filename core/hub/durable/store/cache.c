@@ -1,7 +1,7 @@
 /* Keeps cached records in the storage and in memory: see cache.h. */
-#include "hub/copies.h"
 #include "hub/durable/value/delta.h"
 #include "hub/internal.h"
+#include "hub/reports/copies.h"
 
 enum {
   PIECE_FRACTION = 32, /* fewer bytes than this part of a piece are simply sent again */

@@ -1,5 +1,5 @@
 /* Copies of a register's value: how they change, and how they are sent. */
-#include "hub/fields.h"
+#include "hub/host/fields.h"
 #include "hub/internal.h"
 
 /* Each change of a spec adds one to its start's clock. A horizon leaves room for this many. */

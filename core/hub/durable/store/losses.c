@@ -1,7 +1,7 @@
 #include "hub/durable/store/losses.h"
 
+#include "hub/host/verify.h"
 #include "hub/internal.h"
-#include "hub/verify.h"
 
 static void store(ph_hub *h) {
   ph__unstored(h, PH_RECORD_COMPANY, "", 0);

@@ -7,7 +7,7 @@
 #ifndef PH_HUB_LOSSES_H
 #define PH_HUB_LOSSES_H
 
-#include "hub/hub.h"
+#include "hub/host/hub.h"
 
 enum { PH_LOSSES_NAMED = 32, PH_LOSSES_ACCEPTANCES = 64, PH_LOSSES_FIELDS = 4 };
 

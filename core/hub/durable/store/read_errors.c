@@ -8,8 +8,8 @@
  * so of two nodes at least one sees the other's. That node withdraws, and keeps its files until the
  * other one is repaired. A node that has been allowed to discard cannot withdraw. The random delay
  * only keeps both from withdrawing every time. */
+#include "hub/host/verify.h"
 #include "hub/internal.h"
-#include "hub/verify.h"
 
 enum {
   ANNOUNCE_MS = 500, /* and as much again at random */

@@ -1,4 +1,4 @@
-/* The bodies of segments (hub/segment.h) in the storage.
+/* The bodies of segments (hub/host/segment.h) in the storage.
  *
  * A segment's stub is stored like any keyed record. The same write stores its body as a record
  * PH_RECORD_SEGMENT of the same name, which no start and no wake-up reads. A body leaves memory as

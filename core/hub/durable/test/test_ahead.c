@@ -1,7 +1,7 @@
 /* Planned moves of an awake child with many records: what its callers wait for, and what is sent.
  */
-#include "hub/copies.h"
 #include "hub/durable/paxos/feed.h"
+#include "hub/reports/copies.h"
 #include "scenario.h"
 
 enum {

@@ -1,5 +1,5 @@
 /* The evidence that a backup needs, and the cluster that restored storages found. */
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "scenario.h"
 
 enum { IDENTITY = 0x76543210, OTHER_IDENTITY = 0x12345670, SAVED = 3, SEEDS = 40 };

@@ -1,6 +1,6 @@
 /* Damaged disks: short logs, unreadable copies, and their verification. */
 #include "hub/durable/paxos/writer.h"
-#include "hub/verify.h"
+#include "hub/host/verify.h"
 #include "scenario.h"
 
 enum { SLEEP_AFTER_MS = 1000, ROWS = 40, DAY_MS = 24 * 3600000 };

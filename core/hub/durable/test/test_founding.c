@@ -1,5 +1,5 @@
 /* Founding a cluster, and what happens when two clusters meet. */
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "scenario.h"
 
 enum { FOUNDING_TIMEOUT_MS = 10000 }; /* of hs_init */

@@ -4,7 +4,7 @@
  *  - a child that is created after the two have failed never waits for them.
  *
  * SIM_SEED=n draws other histories. */
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "scenario.h"
 
 enum { SAVED = 3, HISTORIES = 24, HOUR_MS = 3600000 };

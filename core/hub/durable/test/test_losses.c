@@ -1,5 +1,5 @@
 /* Losses that no protocol can avoid are reported, and the child then continues. */
-#include "hub/verify.h"
+#include "hub/host/verify.h"
 #include "scenario.h"
 
 static sc *with_count(int nodes, const char *strategy, sc_storage storage) {

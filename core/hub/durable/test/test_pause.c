@@ -1,5 +1,5 @@
 /* The pause of a backup, beside a stalled member. */
-#include "hub/backup.h"
+#include "hub/host/backup.h"
 #include "scenario.h"
 
 enum { SAVED = 3 };

@@ -1,5 +1,5 @@
 /* Of two nodes with read errors, at most one gives up its pages. */
-#include "hub/verify.h"
+#include "hub/host/verify.h"
 #include "scenario.h"
 
 enum { POLL_MS = 50, POLLS = 50 };

@@ -1,4 +1,4 @@
-/* Nodes of different releases in one hub: see hub/release.h. */
+/* Nodes of different releases in one hub: see hub/host/release.h. */
 #include "scenario.h"
 
 static void restart_behind(sc *s, const char *nodes, uint8_t releases) {

@@ -1,8 +1,8 @@
-/* Segments in the register: see hub/segment.h and store/segments.h. */
-#include "hub/backup.h"
-#include "hub/copies.h"
-#include "hub/once.h"
-#include "hub/verify.h"
+/* Segments in the register: see hub/host/segment.h and store/segments.h. */
+#include "hub/host/backup.h"
+#include "hub/host/once.h"
+#include "hub/host/verify.h"
+#include "hub/reports/copies.h"
 #include "scenario.h"
 
 enum {

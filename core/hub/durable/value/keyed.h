@@ -3,15 +3,15 @@
  * Changes are a sequence of key and value, in which nil removes the record. So the body of a
  * msgpack map is a valid list of changes. Applying them is atomic, and costs only what they touch.
  *
- * The value of a segment (hub/segment.h) is always its stub, so digests do not depend on whether
- * its body is in memory. Sizes count the body. A change may have the body or the stub.
+ * The value of a segment (hub/host/segment.h) is always its stub, so digests do not depend on
+ * whether its body is in memory. Sizes count the body. A change may have the body or the stub.
  */
 #ifndef PH_HUB_KEYED_H
 #define PH_HUB_KEYED_H
 
 #include "base/buf.h"
 #include "base/index.h"
-#include "hub/segment.h"
+#include "hub/host/segment.h"
 
 enum { PH_RECORD_IS_LARGE = 255 }; /* as `used`: the room holds a pointer to the value */
 

@@ -19,7 +19,7 @@ local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty t
 ---@field time integer  the node's clock
 ---@field is_ready boolean
 ---@field is_current? boolean
----@field backs_up_unflushed? boolean  see core/hub/backup.h
+---@field backs_up_unflushed? boolean  see core/hub/host/backup.h
 ---@field is_converted? boolean  it may have sealed keys
 ---@field is_founded boolean
 ---@field is_empty boolean

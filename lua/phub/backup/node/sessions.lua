@@ -22,7 +22,7 @@ local COORDINATED_IDLE_MS = 300000 -- longer than two steps of a restore on othe
 ---@field failure? phub.error  why there is no source
 ---@field failed_write? string  which the snapshot lacks
 ---@field resource? { close: fun(self: any) }
----@field pause? integer  see core/hub/backup.h
+---@field pause? integer  see core/hub/host/backup.h
 ---@field coordinator? string  the node that is finishing a restore, which needs the command no longer
 ---@field has_mark? boolean  of a restore that is under way on this node
 ---@field is_released? boolean  its command or its coordinator has gone

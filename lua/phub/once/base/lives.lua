@@ -5,7 +5,7 @@
 local core = require "phub.core"
 local rows = require "phub.hub.rows"
 
-local lives = { NO_START = 2, IN_DOUBT = 4 } -- the tags of starts are odd: see core/hub/once.h
+local lives = { NO_START = 2, IN_DOUBT = 4 } -- the tags of starts are odd: see core/hub/host/once.h
 
 local MARK = "L"
 
