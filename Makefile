@@ -68,6 +68,8 @@ find_c = $(sort $(shell find $(1) -name '*.c' 2>/dev/null))
 CORE_ALL := $(call find_c,core)
 CORE_SRC := $(foreach f,$(CORE_ALL),$(if $(findstring /test/,$(f)),,$(f)))
 BIND_ALL := $(call find_c,lua/src)
+# The module also builds without the application layer.
+HAS_APP := $(wildcard lua/src/app)
 BIND_SRC := $(filter-out lua/src/test/%,$(BIND_ALL))
 LUA_FILES := $(sort $(shell find lua/phub -name '*.lua' 2>/dev/null))
 PAGE_FILES := $(wildcard lua/phub/command/console/page/* lua/phub/app/command/console/page/*)
@@ -154,11 +156,11 @@ deps:
 
 # ---- compiling -----------------------------------------------------------------------------
 
-# A change of compiler or flags rebuilds.
+# A change of compiler or flags rebuilds, and so does deleting the application layer.
+BUILT_WITH = $(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK) $(LTO)$(if $(HAS_APP),, without app)
 $(B)/flags: FORCE | deps
 	@mkdir -p $(@D)
-	@echo '$(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK) $(LTO)' | cmp -s - $@ || \
-	  echo '$(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK) $(LTO)' > $@
+	@echo '$(BUILT_WITH)' | cmp -s - $@ || echo '$(BUILT_WITH)' > $@
 
 $(B)/obj/core/%.o: core/%.c $(B)/flags
 	@mkdir -p $(@D)
@@ -180,6 +182,8 @@ $(B)/keeper: $(KEEPER_SRC) lua/keeper/keeper.h $(B)/flags
 PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
 $(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
+
+$(foreach d,obj lto,$(B)/$(d)/lua/src/core.o): OWN_CFLAGS = $(if $(HAS_APP),-DLPH_HAS_APP)
 
 GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/io/,new_files.o zones.o))
 $(GLIB_OBJ): OWN_CFLAGS = $(GLIB_CFLAGS)

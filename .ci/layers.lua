@@ -24,6 +24,10 @@
 -- 9. Nothing else in core/ uses core/storage, and its STORAGE_PARTS do not use each other. Like the binding, it uses
 --    only what is public. An engine is exempt from rule 2, except that it uses neither Lua nor net/tcp.
 -- 10. No object of core/ uses a function or data of a later folder, or of the binding.
+-- 11. The application layer's files in lua/src (border_c.lua) count as the last folder of BINDING, and core.c includes
+--    only app/app.h of them. In core/, only the files in CORE_SUPPORT support that layer.
+
+local border = dofile(arg[0]:match("^(.-)[^/]*$") .. "border_c.lua")
 
 local LAYERS = { "base", "wire", "net", "cluster", "proc", "topic", "hub", "storage" }
 local ROOMS = { "base", "registry", "members", "placement", "durable", "find", "mail", "children", "requests",
@@ -37,7 +41,7 @@ local MOST_IN_CYCLE = 10
 local MOST_HEADER_LINES = 300
 local STORAGE_PARTS = { sqlite = "engine", postgres = "engine", keys = "format" }
 local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
-  "find", "io", "library", "httpd", "gateway", "node", "testing" }
+  "io", "library", "httpd", "node", "testing", "app" }
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
 local PUBLIC = { "^hub/host/.*%.h$", "^hub/reports/.*%.h$", "^hub/memdb/memdb%.h$" }
 
@@ -176,6 +180,7 @@ local function binding_rank(path)
   local inner = path:match("^lua/src/(.*)$")
   if not inner then return nil end
   if inner == "lphub.h" then return 0 end
+  if border.is_application(path) then return BINDING_RANK.app end
   local folder = inner:match("^([^/]+)/")
   if not folder or folder == "test" then return #BINDING + 1 end
   return BINDING_RANK[folder]
@@ -202,6 +207,9 @@ local function check_durable_include(path, line, included)
 end
 
 local function check_binding_include(path, line, included)
+  if path == "lua/src/core.c" and border.is_application("lua/src/" .. included) and included ~= "app/app.h" then
+    problem("%s:%d: includes %s instead of app/app.h", path, line, included)
+  end
   local from, to = binding_rank(path), exists("lua/src/" .. included) and binding_rank("lua/src/" .. included)
   if from and to and to > from then
     problem("%s:%d: includes %s, whose folder comes later", path, line, included)
@@ -434,6 +442,23 @@ local function check_binding(path, object)
   end
 end
 
+local CORE_SUPPORT = set(border.CORE_SUPPORT)
+
+local function check_support(path)
+  local file <close> = assert(io.open(path))
+  local code = file:read("a"):gsub("/%*.-%*/", "")
+  local is_support = false
+  for _, pattern in ipairs(border.SUPPORT_PATTERNS) do
+    if code:find(pattern) then is_support = true end
+  end
+  local is_listed = CORE_SUPPORT[path:match("^core/(.*)")]
+  if is_support and not is_listed then
+    problem("%s: supports the application layer, and is not in CORE_SUPPORT", path)
+  elseif is_listed and not is_support then
+    problem("%s: no longer supports the application layer, so delete it from CORE_SUPPORT", path)
+  end
+end
+
 local function check_exports(shared)
   local count = 0
   for _, line in ipairs(lines_of("nm -D --defined-only '" .. shared .. "'")) do
@@ -450,6 +475,7 @@ for i = 4, #arg do
   local path = arg[i]
   if path:find("^spec/") or path:find("^lua/keeper/") then goto continue end -- above them all, and a program of its own
   check_includes(path)
+  if path:find("^core/") and not path:find("/test/") then check_support(path) end
   if path:find("^core/hub/") and not room_rank(path) then problem("%s: its folder is not in ROOMS", path) end
   if path:find("^lua/src/") and not binding_rank(path) then problem("%s: its folder is not in BINDING", path) end
   local where = place(path)

@@ -9,9 +9,11 @@
 -- The parts of a unit in PARTS are ordered in the same way. Its other files lie on top, and may use each other.
 --
 -- Each file also lies on one side of the border between hubs and the application layer, which border.lua describes.
+-- Only the application layer may use the binding's second table, phub.app.core, and it must to call a function of that.
 local lexer = require "pl.lexer"
 
 local border = dofile(arg[0]:match "^(.-)[^/]*$" .. "border.lua")
+local border_c = dofile(arg[0]:match "^(.-)[^/]*$" .. "border_c.lua")
 
 local LAYERS = {
   { "core", "app", "internal" },
@@ -49,6 +51,8 @@ local HAS_TOP_FOLDERS = { command = true }
 -- Other units may use only the init.lua of these.
 local HAS_ENTRY = { once = true }
 
+local APP_CORE = "phub.app.core"
+
 local rank, count = {}, 0
 for _, layer in ipairs(LAYERS) do
   for _, unit in ipairs(layer) do
@@ -81,7 +85,7 @@ end
 local function check_use(place, unit, part, module)
   module = module:gsub("^phub%.(.*)", function(name) return "phub." .. without_app(name) end)
   local used = module == "phub" and "init" or module:match "^phub%.([%w_]*)"
-  if not used then return end
+  if not used or module == APP_CORE then return end
   local used_part = module:match "^phub%.[%w_]+%.([%w_]+)"
   if not rank[used] then
     problem("%s: uses %s, which is not in LAYERS", place, module)
@@ -96,6 +100,7 @@ end
 
 -- `name` is a file's path below lua/phub without ".lua", or a module's name in that form.
 local function is_application(name)
+  if name == "app/core" then return true end
   for _, prefix in ipairs(border.APPLICATION) do
     if name == prefix or name:sub(1, #prefix + 1) == prefix .. "/" then return true end
   end
@@ -155,7 +160,33 @@ local function field_after(tokens, i)
   return rank[name] and "phub." .. name
 end
 
+-- The names in the application layer's tables of C functions, unless a table of hubs has the name too.
+local function read_app_functions()
+  local of_app, of_hubs = {}, {}
+  local listing <close> = assert(io.popen "find lua/src -name '*.c' -not -path '*/test/*'")
+  for path in listing:lines() do
+    local file <close> = assert(io.open(path))
+    local names = border_c.is_application(path) and of_app or of_hubs
+    for name in file:read "a":gmatch '{"([%w_]+)", [%w_]+}' do names[name] = true end
+  end
+  for name in pairs(of_hubs) do of_app[name] = nil end
+  return of_app
+end
+local IS_APP_FUNCTION = read_app_functions()
+
+local function check_app_functions(path, tokens)
+  local has_app_core = false
+  for i = 1, #tokens do
+    if module_at(tokens, i) == APP_CORE then has_app_core = true end
+    local is_core = tokens[i].text == "core" and not has_app_core or tokens[i].text == "phub.core"
+    if is_core and tokens[i + 1].kind == "." and IS_APP_FUNCTION[tokens[i + 2].text] then
+      problem("%s:%d: %s is a function of %s", path, tokens[i].line, tokens[i + 2].text, APP_CORE)
+    end
+  end
+end
+
 local function check_file(path, name)
+  if name == "app/core.lua" then return end
   local layered = without_app(name)
   local unit, part, is_folder = layered:match "^[^/.]+", layered:match "/([^/.]+)", layered:find "/.*/" ~= nil
   if not rank[unit] then return problem("%s: %s is not in LAYERS", path, unit) end
@@ -163,6 +194,7 @@ local function check_file(path, name)
     return problem("%s: %s/%s is not in PARTS", path, unit, part)
   end
   local tokens = tokens_of(path)
+  check_app_functions(path, tokens)
   for i = 1, #tokens do
     local token = tokens[i]
     local module, at = module_at(tokens, i)

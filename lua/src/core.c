@@ -7,19 +7,14 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "find/find.h"
-#include "gateway/gateway.h"
 #include "httpd/httpd.h"
 #include "hubs/hubs.h"
-#include "hubs/once.h"
+#include "hubs/once_base.h"
 #include "hubs/state.h"
 #include "io/command.h"
-#include "io/curl.h"
 #include "io/file_limit.h"
-#include "io/http_text.h"
 #include "io/io.h"
 #include "io/new_files.h"
-#include "io/sql_connection.h"
 #include "io/zones.h"
 #include "library/library.h"
 #include "modules/modules.h"
@@ -32,6 +27,10 @@
 #include "values/advice.h"
 #include "values/snapshot.h"
 #include "wire/proto.h"
+
+#ifdef LPH_HAS_APP
+#include "app/app.h"
+#endif
 
 static const char service_key = 0;
 
@@ -63,6 +62,9 @@ static void once_a_process(void) {
   pthread_atfork(NULL, NULL, forked);
   OPENSSL_init_crypto(0, NULL);
   atexit(at_exit);
+#ifdef LPH_HAS_APP
+  lph_once_register(&lph_app_handler);
+#endif
 }
 
 static void remember(lph_ctx *ctx, bool on) {
@@ -295,10 +297,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_wait(ctx, L);
   lph_open_wait_fd(ctx, L);
   lph_open_stream(ctx, L);
-  lph_open_curl(ctx, L);
-  lph_open_sql_connection(ctx, L);
   lph_open_zones(ctx, L);
-  lph_setfuncs(ctx, L, lph_http_text_functions);
   lph_setfuncs(ctx, L, lph_new_file_functions);
   lph_open_foreign(ctx, L);
   lph_open_callbacks(ctx, L);
@@ -318,13 +317,32 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_system_functions);
   lph_open_httpd(ctx, L);
   lph_open_connection(ctx, L);
-  lph_open_gateway(ctx, L);
   lph_open_node(ctx, L);
   lph_open_ask(ctx, L);
   lph_open_state(ctx, L);
-  lph_open_find(ctx, L);
   lph_hub_open(ctx, L);
-  lph_once_open(ctx, L);
+  lph_open_once_base(ctx, L);
+}
+
+/* Lets the table on the top read and write the fields that it lacks in the table below it. */
+static void inherit(lua_State *L) {
+  lua_newtable(L);
+  lua_pushvalue(L, -3);
+  lua_setfield(L, -2, "__index");
+  lua_pushvalue(L, -3);
+  lua_setfield(L, -2, "__newindex");
+  lua_setmetatable(L, -2);
+}
+
+/* The field `app` of the module on the top becomes phub.app.core. */
+static void open_app(lph_ctx *ctx, lua_State *L) {
+#ifdef LPH_HAS_APP
+  lph_app_open(ctx, L);
+  inherit(L);
+  lua_setfield(L, -2, "app");
+#else
+  (void)ctx, (void)L;
+#endif
 }
 
 /* Errors name a function by the loaded module that has it as a field: people know sleep as
@@ -332,12 +350,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
  */
 static void hide(lua_State *L) {
   lua_newtable(L);
-  lua_newtable(L);
-  lua_pushvalue(L, -3);
-  lua_setfield(L, -2, "__index");
-  lua_pushvalue(L, -3);
-  lua_setfield(L, -2, "__newindex");
-  lua_setmetatable(L, -2);
+  inherit(L);
   lua_remove(L, -2);
 }
 
@@ -358,6 +371,7 @@ int luaopen_phub_core(lua_State *L) {
     lph_kind_set(ctx, L, LPH_KIND_ERROR);
   }
   open_parts(ctx, L);
+  open_app(ctx, L);
   lph_open_coroutine(ctx, L);
   hide(L);
   return 1;

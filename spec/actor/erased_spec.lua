@@ -1,6 +1,6 @@
 -- actor.delete { erase = true }, in simulated time. repairs_spec.lua searches real storages.
 local actor = require "phub.actor"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local folders = require "spec.support.folders"
 local hidden_actors = require "spec.support.hidden_actors"
 local os_process = require "spec.support.os_process"

@@ -1,5 +1,5 @@
 -- The first call to a sleeping or new actor: it takes few round trips, and is linearizable under cuts, pauses and kills.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local folders = require "spec.support.folders"
 local history = require "spec.support.history"
 local size = require "spec.support.size"

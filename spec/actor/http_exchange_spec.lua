@@ -1,4 +1,4 @@
-local core = require "phub.core"
+local core = require "phub.app.core"
 local exchange = require "phub.http.exchange"
 local phub = require "phub"
 

@@ -8,7 +8,7 @@ local TRIAL = 'send "a" sleep(3 * MINUTE) send "b"'
 -- Changes a stored record of the task, and returns its former value.
 local function change_record(task, name, change)
   return task.cluster[1]:run(function()
-    local core = require "phub.core"
+    local core = require "phub.app.core"
     local pid = core.get_pid("actors", require "spec.support.hidden_actors".ids()[1])
     local instance, former = core.once_instance(pid), core.once_saved_record(pid, name)
     instance:put(name, change(former and core.copy(former)))
@@ -92,7 +92,7 @@ it("phub check and phub status name an unreadable record of an actor without a j
   local file = checked.program 'local User = actor("user", {}) function User:join() self.n = 1 end'
   local cluster <close> = require "phub.testing".cluster { actors = file, nodes = 1 }
   cluster[1]:run(function()
-    local core = require "phub.core"
+    local core = require "phub.app.core"
     _G.assert(require "phub.actor" "user"(1):join())
     local instance = core.once_instance(core.get_pid("actors", "user:1"))
     instance:put("o1", { version = 2 })

@@ -1,6 +1,6 @@
 -- The rows of a deleted actor are removed over many commits, and never reach the next actor of that name.
 local actor = require "phub.actor"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local folders = require "spec.support.folders"
 local phub = require "phub"
 local testing = require "phub.testing"

@@ -1,6 +1,6 @@
 -- Losses that no operator has accepted, and actors whose copies are all damaged. verify_spec.lua has the commands.
 local actor = require "phub.actor"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local damaged = require "spec.support.damaged"
 local folders = require "spec.support.folders"

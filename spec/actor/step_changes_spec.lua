@@ -1,6 +1,6 @@
 -- A replay skips the function of a step, and repeats what that has changed in the state and in the method's locals.
 local actor = require "phub.actor"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local deployed_task = require "spec.support.deployed_task"
 local folders = require "spec.support.folders"
 local json = require "phub.json"

@@ -1,6 +1,6 @@
 -- Timers keep their due times through crashes, suspensions and migrations, and leave nothing behind.
 local actor = require "phub.actor"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local folders = require "spec.support.folders"
 local gen_server = require "phub.gen_server"
 local http = require "phub.http"
@@ -172,7 +172,7 @@ describe("a timer that a migration sets in place of a suspended one", function()
   ]]
   local MIGRATION =
     [[state_version = 2, migrate_state = function() actor.cancel "poll" actor.after(3600000, "poll") end]]
-  local AS_0_8_0 = [[require "phub.core".once_saved_due = function() end ]]
+  local AS_0_8_0 = [[require "phub.app.core".once_saved_due = function() end ]]
 
   local function write(path, ...)
     local file <close> = assert(io.open(path, "w"))

@@ -1,5 +1,5 @@
 -- The encodings in C, against plain Lua and LuaSocket.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local crypto = require "phub.crypto"
 local dates = require "phub.http.dates"
 local encoding = require "phub.internal.encoding"

@@ -1,5 +1,5 @@
 -- phub.json, compared with another implementation.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dkjson = require "dkjson"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
@@ -50,7 +50,7 @@ describe("phub.json", function()
   it("writes the texts and errors of 0.7.0 for generated values, if errors may show keys", function()
     local p = os_process.lua [[
       local crypto = require "phub.crypto"
-      require "phub.core".show_values()
+      require "phub.app.core".show_values()
       print(crypto.hex(crypto.digest("sha256", table.concat(require "spec.support.json_texts"(1, 3000), "\n"))))]]
     assert.equal(0, p:wait(60000).code, p.errors)
     assert.equal("377e38b6e20c8d16278b18f1b9d0c87d80c5de7ae51c83dd2b4bfae161ada115\n", p.out)

@@ -1,5 +1,5 @@
 -- actor.emit and its way to the watchers, on simulated nodes.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local testing = require "phub.testing"
 

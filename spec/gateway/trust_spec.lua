@@ -214,7 +214,7 @@ describe("a gateway that trusts a provider", function()
       end }
     local function verify(number) -- also returns the count of signatures that the node has checked
       return cluster[1]:run(function(token)
-        local core, count = require "phub.core", 0
+        local core, count = require "phub.app.core", 0
         local verify_signature = core.verify_signature
         function core.verify_signature(...)
           count = count + 1

@@ -1,6 +1,6 @@
 -- Callbacks that fail: which are rolled back, what that costs, and how the suspended ones get out.
 local once = require "spec.support.once"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 

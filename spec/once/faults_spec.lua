@@ -11,7 +11,7 @@ local folders = require "spec.support.folders"
 local invariants = require "spec.support.invariants"
 local once = require "spec.support.once"
 local testing = require "phub.testing"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 

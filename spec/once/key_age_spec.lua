@@ -13,7 +13,7 @@ for name, ms in pairs { sleeper = 1000, waker = 1000000000 } do
   function Wallet:pay() self.n = self.n + 1 return self.n end
   function Wallet:visit() self.visits = (self.visits or 0) + 1 end
   function Wallet:fail_for(ms) actor.after(0, "check", actor.now() + ms) end
-  function Wallet:check(time) assert(require "phub.core".wall() >= time) end
+  function Wallet:check(time) assert(require "phub.app.core".wall() >= time) end
 end
 ]]
 
@@ -108,7 +108,7 @@ local FAULTS = {
     c:sleep(LIFETIME // 2)
   end, spares = WALLETS + 1 },
   ["an unreadable row during a failover"] = { only = "PostgreSQL", function(c)
-    local holder = c[1]:run(function() return require "phub.core".get_pid("actors", "waker:1").node end)
+    local holder = c[1]:run(function() return require "phub.app.core".get_pid("actors", "waker:1").node end)
     local node = c[tonumber(holder:match "%d+")]
     c.database:set_row("waker:1", "unreadable")
     node:kill()
@@ -257,7 +257,7 @@ describe("with PostgreSQL, a sleeper's key", function()
     c.database:set_row("sleeper:1", "unsavable")
     c:sleep(2 * LIFETIME)
     c[1]:run(function()
-      local core = require "phub.core"
+      local core = require "phub.app.core"
       function core.once_take_hold_up()
         _G.has_committed = true
         core.sleep(10 * LIFETIME)

@@ -10,7 +10,7 @@ local function add(c, key, lifetime)
 end
 
 local function declare(code)
-  function code.init() require "phub.core".log("warn", "an instance begins") end
+  function code.init() require "phub.app.core".log("warn", "an instance begins") end
   function code.relay()
     return phub.gen_server.step(function(key) return (phub.call("h", "a", { "add", 1 }, { key = key })) end)
   end
@@ -107,7 +107,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       ["an outage of all nodes"] = function(c) restart_all(c, 2 * LIFETIME) end,
       ["an outage of the network"] = function(c) disconnect_all(c, 2 * LIFETIME) end,
       ["a step of the wall clock"] = function(c)
-        local later = c[1]:run(function() return require "phub.core".wall() end) + 2 * LIFETIME
+        local later = c[1]:run(function() return require "phub.app.core".wall() end) + 2 * LIFETIME
         c[2]:stop()
         c[2]:start()
         for _, node in ipairs(c) do node:set_time(later) end
@@ -176,7 +176,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
   end)
 
   describe("with " .. storage .. ", a sweep", function()
-    local function count_keys() return require "phub.core".once_count_keys(phub.get_pid("h", "a")) end
+    local function count_keys() return require "phub.app.core".once_count_keys(phub.get_pid("h", "a")) end
 
     local function add_here(key)
       return _G.assert(phub.call("h", "a", { "add", 1 }, { key = "k" .. key, timeout = 3000 }))
@@ -217,7 +217,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
           phub.process.sleep(2)
         end
         local pid, i = phub.get_pid("h", "a"), 1
-        while i < 600 and not require "phub.core".once_saved_record(pid, "kk" .. i) do i = i + 1 end
+        while i < 600 and not require "phub.app.core".once_saved_record(pid, "kk" .. i) do i = i + 1 end
         return 600 - count_keys(), i, add_here(600)
       end)
       assert.is_true(first_slice < 200, first_slice)

@@ -1,6 +1,6 @@
 -- Idempotency keys, mostly on durable children without exactly_once.
 local once = require "spec.support.once"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 

@@ -1,7 +1,7 @@
 -- What a callback may do, by the table in "Writing callbacks", each with a crash before its commit; and replays on
 -- changed code. rules_spec.lua has calls, casts, held sends and noreply, and stops_spec.lua has starts and stops.
 local once = require "spec.support.once"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 

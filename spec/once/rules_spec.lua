@@ -1,7 +1,7 @@
 -- The rules of doc/dev/once_protocol.md. Each has a scenario, which has to pass, and to fail when the rule is taken out.
 local once = require "spec.support.once"
 local rule = require "spec.support.rule"(it, assert)
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 

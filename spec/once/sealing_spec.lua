@@ -47,7 +47,7 @@ local function start(storage, options)
 end
 
 local function count_reads()
-  local core = require "phub.core"
+  local core = require "phub.app.core"
   local read = core.once_read_segment
   _G.reads = {}
   function core.once_read_segment(pid, name)
@@ -269,7 +269,7 @@ describe("a sealed key that cannot be read", function()
     local cluster <close>, folder = start "directories"
     local replies = sell(cluster[1], 1, KEYS)
     local holder = holder_of(cluster)
-    holder:run(function() require "phub.core".hub_verify "actors" end) -- which empties the log
+    holder:run(function() require "phub.app.core".hub_verify "actors" end) -- which empties the log
     cluster:sleep(5000)
     assert(spoil(folder, holder, replies[1]) or spoil(folder, holder, replies[2]))
     assert.matches("is ticket", holder:run(tickets.sell, "a", "new")) -- after a write, no page is cached

@@ -1,6 +1,6 @@
 -- Stops of exactly_once children, and the starts and stops that their callbacks make.
 local once = require "spec.support.once"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 

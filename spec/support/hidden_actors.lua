@@ -1,5 +1,5 @@
 -- What tasks and maps may leave behind.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local inspect = require "phub.inspect.answers"
 local why = require "phub.inspect.why"
 

@@ -12,7 +12,7 @@
 --
 -- A fact holds once its write is committed. A write may also outlive its node without that node learning of a commit.
 -- Its facts hold from the moment at which a later instance has read them, or the hub reports that the child has ended.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local invariants = {}
 

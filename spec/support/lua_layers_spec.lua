@@ -83,6 +83,13 @@ describe("the check of the Lua layers", function()
     assert.equal(0, (check("command/init.lua", 'require "phub.internal.application_layer"')))
   end)
 
+  it("keeps the binding's second table to the application layer", function()
+    assert_refused("which belongs to the application layer", "hub/a.lua", 'require "phub.app.core"')
+    assert_refused("curl_open is a function of phub.app.core", "http/a.lua", 'require "phub.core".curl_open()')
+    assert_refused("curl_open is a function of", "http/a.lua", 'local core = require "phub.core" core.curl_open()')
+    assert.equal(0, (check("http/a.lua", 'local core = require "phub.app.core" core.curl_open(core.now())')))
+  end)
+
   it("refuses what it cannot place", function()
     assert_refused("new is not in LAYERS", "new.lua", "")
     assert_refused("phub.new, which is not in LAYERS", "actor.lua", 'require "phub.new"')

@@ -31,7 +31,7 @@ end
 
 -- By how many ms idempotency keys age within a second.
 function Shelf.aging()
-  local core = require "phub.core"
+  local core = require "phub.app.core"
   return actor.step("measure", function()
     core.hub_measure_uptime("actors", 10000)
     local _, before = core.hub_uptime "actors"

@@ -31,7 +31,7 @@ function Table.refuse() return nil, "no" end
 function Table:open(life) self.life = self.life or life end
 function Table:get() return self end
 function Table:get_log() return table.concat(self.log, " ") end
-function Table.count_records() return #require "phub.core".once_row_names(phub.process.self()) end
+function Table.count_records() return #require "phub.app.core".once_row_names(phub.process.self()) end
 
 function Table:close()
   actor.delete()

@@ -1,7 +1,7 @@
 -- actor.all: calls several actors at once. In a method or a task the calls are entries of its journal. Elsewhere each
 -- call gets a process.
 local calls = require "phub.actor.calls"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local fence = require "phub.actor.tasks.fence"
 local future = require "phub.future"
 local messages = require "phub.actor.base.messages"

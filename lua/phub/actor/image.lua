@@ -1,5 +1,5 @@
 -- What `phub restore --only` sends of one actor: its state, rows, history, present users and timers.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local format = require "phub.rows.format"
 local once = require "phub.once"
 local records = require "phub.actor.state.records"

@@ -1,7 +1,7 @@
 -- Runs many readers on one commit, for watches (doc/dev/live_design.md). An actor with rows is read on its node, with
 -- one checkpoint for the batch. Any other is read on the calling node.
 local ask = require "phub.peer.ask"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local find_observers = require "phub.actor.base.find_observers"
 local format = require "phub.rows.format"
 local once = require "phub.once"

@@ -2,7 +2,7 @@
 local actor_command = require "phub.actor.command"
 local actor_states = require "phub.actor.state.states"
 local calls = require "phub.actor.calls"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"

@@ -3,7 +3,7 @@
 local answers = require "phub.actor.tasks.answers"
 local code = require "phub.actor.base.code"
 local context = require "phub.actor.base.context"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local counters = require "phub.actor.observe.counters"
 local defaults = require "phub.actor.state.defaults"
 local dropped = require "phub.actor.timers.dropped"

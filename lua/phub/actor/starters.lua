@@ -1,6 +1,6 @@
 -- The functions of actor.on_start. Each runs in a process of its own whenever the hub of actors has started.
 local backoff = require "phub.internal.backoff"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local program = require "phub.internal.program"
 
 local starters = {}

@@ -1,5 +1,5 @@
 -- Checks a query and turns it into a plan, which all storages execute. Then turns their rows into a page.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local cursor = require "phub.find.cursor"
 local fields = require "phub.find.fields"
 local order = require "phub.find.order"

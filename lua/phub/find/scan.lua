@@ -1,5 +1,5 @@
 -- One node's answer to a find in a hub without a database. doc/dev/find.md has the protocol.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local query = require "phub.find.query"
 local task = require "phub.find.task"
 

@@ -1,6 +1,6 @@
 -- The SQL of finds and of their indexes. Values are parameters. Field names are checked identifiers, written as literals
 -- so that the expressions match those of an index.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local fields = require "phub.find.fields"
 
 local sql = {}

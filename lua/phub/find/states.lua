@@ -1,6 +1,6 @@
 -- Makes rows of whole states, as this node's code would see them. Wakes no actor, and stores nothing.
 local catalog = require "phub.find.catalog"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local fields = require "phub.find.fields"
 local hub_states = require "phub.hub.states"
 local order = require "phub.find.order"

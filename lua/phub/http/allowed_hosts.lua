@@ -1,6 +1,6 @@
 -- The hosts that `phub serve --allow-host` leaves reachable. Hosts are compared as libcurl reads them, and names are
 -- not resolved.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local allowed_hosts = {}
 

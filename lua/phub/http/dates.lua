@@ -1,5 +1,5 @@
 -- The dates of HTTP (RFC 9110, section 5.6.7). Their names do not depend on the locale, unlike those of os.date.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local dates = {}
 

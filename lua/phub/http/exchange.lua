@@ -4,7 +4,7 @@
 -- descriptor and wakes the others when their transfers finish or have data. A leader that leaves, or that passes data to
 -- the program, wakes a successor. One that vanishes without closing its variables, as an abandoned coroutine does, is
 -- replaced after LEASE_MS.
-local core = require "phub.core"
+local core = require "phub.app.core"
 require "phub.future"
 local senders = require "phub.internal.senders"
 

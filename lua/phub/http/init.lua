@@ -1,6 +1,6 @@
 -- An HTTP client that blocks only the calling process (doc/api/http.md).
 require "phub.internal.lua_version"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local once = require "phub.once"
 local options = require "phub.http.options"
 local permits = require "phub.limits.permits"

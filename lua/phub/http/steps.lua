@@ -1,6 +1,6 @@
 -- Gives a request the idempotency key, and in a replay the response, that belong to the place where it is made.
 local attempts = require "phub.http.attempts"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local once = require "phub.once"
 local program = require "phub.internal.program"
 local recorded = require "phub.http.recorded"

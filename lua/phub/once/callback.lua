@@ -4,7 +4,7 @@
 -- its casts, records and end.
 local cancels = require "phub.once.delivery.cancels"
 local commit = require "phub.once.commit"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
 local entry_points = require "phub.internal.entry_points"
@@ -170,7 +170,7 @@ function callback.run(self, message, value, caller, by_id)
   return failure.handle(self, run, result)
 end
 
---- For lua/src/process/once.c, which has ended the running callback because a linked process has exited.
+--- For lua/src/app/handler.c, which has ended the running callback because a linked process has exited.
 ---@param reason any  of that exit
 ---@return nil state
 ---@return table stopping

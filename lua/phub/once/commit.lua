@@ -3,7 +3,7 @@
 -- Nothing waits between the first change of a record and the save. Otherwise a courier's checkpoint could commit the
 -- receipt, the casts or the removal of the journal together with the state from before the callback.
 local backpressure = require "phub.once.delivery.backpressure"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local ending = require "phub.once.ending"
 local erasure = require "phub.once.erasure"
 local inbox = require "phub.once.delivery.inbox"

@@ -3,7 +3,7 @@
 local backlog = require "phub.once.delivery.backlog"
 local cancels = require "phub.once.delivery.cancels"
 local causes = require "phub.internal.causes"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local deadlock = require "phub.once.delivery.deadlock"
 local divergence = require "phub.once.replay.divergence"
 local entries = require "phub.once.replay.entries"

@@ -1,7 +1,7 @@
 -- The end of an exactly_once child. Its state ends at once. Its process stays until the outbox is empty and no receipt
 -- is needed, and a message with a spec gives it a new state meanwhile.
 local cancels = require "phub.once.delivery.cancels"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
 local keys = require "phub.once.delivery.keys"

@@ -4,7 +4,7 @@
 -- digests, and remove the replies from segments. The server handles no message until the last one, also after a
 -- restart, and only then answers.
 local ask = require "phub.peer.ask"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
 local instances = require "phub.once.base.instance"

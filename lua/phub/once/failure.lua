@@ -4,7 +4,7 @@
 local backoff = require "phub.internal.backoff"
 local batches = require "phub.once.delivery.batches"
 local causes = require "phub.internal.causes"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
 local entries = require "phub.once.replay.entries"

@@ -1,5 +1,5 @@
 -- Suspends a child whose journal this node must not replay. Nothing is saved, so the right code finds the records intact.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dry = require "phub.once.base.dry"
 local failure = require "phub.once.failure"
 local values = require "phub.once.base.values"

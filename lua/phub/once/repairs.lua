@@ -2,7 +2,7 @@
 --
 -- An image may exceed max_message, so it is staged in pieces. The pieces expire, which makes them a ticket as well: a
 -- `restore` that has waited behind a suspended callback does nothing, since its sender has given up.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local ending = require "phub.once.ending"
 local erasure = require "phub.once.erasure"
 local instances = require "phub.once.base.instance"

@@ -3,7 +3,7 @@ local backpressure = require "phub.once.delivery.backpressure"
 local batches = require "phub.once.delivery.batches"
 local callback = require "phub.once.callback"
 local cancels = require "phub.once.delivery.cancels"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
 local erasure = require "phub.once.erasure"
@@ -345,7 +345,7 @@ local function may_handle(value)
   return kind == "durable" and (value.op == "keyed" or value.op == "reply")
 end
 
---- The callback that lua/src/process/once.c calls. It saves by itself.
+--- The callback that lua/src/app/handler.c calls. It saves by itself.
 ---@param name "handle_call"|"handle_cast"|"handle_info"|"timer"|"save"|"stop"
 ---@param module table
 ---@param state any

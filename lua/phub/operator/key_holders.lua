@@ -1,6 +1,6 @@
 -- Names the children whose idempotency keys fill this node's memory.
 local census = require "phub.inspect.census"
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local key_holders = {}
 

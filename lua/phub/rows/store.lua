@@ -1,6 +1,6 @@
 -- The saved rows of one instance of an actor. The register holds the rows themselves. This module adds their order,
 -- which it builds when a collection is first scanned, and then keeps up to date.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local format = require "phub.rows.format"
 local indexes = require "phub.rows.index"
 

@@ -1,6 +1,6 @@
 -- One connection to PostgreSQL. It runs a batch of statements in one round trip, and blocks only the calling process.
 local allowed = require "phub.sql.allowed"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local errors = require "phub.internal.error"
 
 local connections = {}

@@ -7,7 +7,7 @@
 -- task that repeats the erasure when it ends. A journal is saved before its rows are committed, and is read here after
 -- them. So if it is gone by then, nothing needs those outcomes, and the clearing is safe at any time.
 local claims = require "phub.sql.claims"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local hub_rows = require "phub.hub.rows"
 local once = require "phub.once"
 local statements = require "phub.sql.statements"

@@ -1,6 +1,6 @@
 -- Reads OpenTelemetry's environment variables. As in its SDKs, a wrong value is logged and ignored. No message quotes a
 -- value, which may be a secret.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local settings = {}
 

@@ -151,17 +151,6 @@ static int find_selection(lua_State *L) {
   return err ? lph_raise(L, err, NULL) : 1;
 }
 
-/* find_roster(hub) -> the fields of ph_scan_roster; nothing if the hub has ended */
-static int find_roster(lua_State *L) {
-  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
-  if (!hub) return 0;
-  ph_scan_roster roster = ph_hub_scan_roster(hub->h);
-  lua_pushinteger(L, (lua_Integer)roster.id);
-  lua_pushinteger(L, (lua_Integer)roster.size);
-  lua_pushboolean(L, roster.is_voter);
-  return 3;
-}
-
 /* find_part(child id) -> its part of the registry */
 static int find_part(lua_State *L) {
   lua_pushinteger(L, ph_hub_part_of(check_key(L, 1)));
@@ -182,7 +171,6 @@ static int find_json(lua_State *L) {
 
 void lph_open_find(lph_ctx *ctx, lua_State *L) {
   static const luaL_Reg functions[] = {{"find_selection", find_selection},
-                                       {"find_roster", find_roster},
                                        {"find_part", find_part},
                                        {"find_json", find_json},
                                        {NULL, NULL}};

@@ -314,6 +314,7 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_backup_functions);
   lph_setfuncs(ctx, L, lph_snapshot_functions);
   lph_setfuncs(ctx, L, lph_entries_functions);
+  lph_setfuncs(ctx, L, lph_segment_match_functions);
   lph_setfuncs(ctx, L, lph_save_functions);
   lph_setfuncs(ctx, L, lph_in_memory_functions);
   lph_setfuncs(ctx, L, lph_hook_functions);

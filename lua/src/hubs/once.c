@@ -6,70 +6,29 @@
 
 #include "hub/host/once.h"
 #include "hubs/hubs.h"
+#include "hubs/once_base.h"
 #include "proc/pacer.h"
 #include "process/once.h"
 #include "process/pairs.h"
-#include "process/readings.h"
 #include "process/save.h"
 #include "topic/topic.h"
 
-enum { MARGIN = 4096 }; /* of max_message: for what an envelope or a record adds to a body */
-
-const char lph_once_impossible[] =
-    "exactly_once needs a hub with a quorum strategy or with PostgreSQL as its storage";
-
-bool lph_once_is_possible(lph_ctx *ctx, ph_hub *h) {
-  return !ph_rt_started(ctx->rt) || ph_hub_is_linearizable(h);
-}
-
-static lph_rare *rare_of(const lph_proc *lp) {
-  return lp->foreign ? PH_CONTAINER(lp->foreign, lph_rare, foreign) : NULL;
-}
-
-int lph_once_keep_args(lua_State *L, lph_proc *lp, int idx) {
-  lph_ctx *ctx = lph_proc_ctx(lp);
-  const ph_child *c = lph_child_self(ctx);
-  ph_buf *b = &ctx->packed;
-  if (!c || !ph_child_spec(c)->exactly_once) return 0;
-  ph_buf_reset(b);
-  int err = lph_foreign(ctx, lp) ? lph_pack(ctx, L, idx, b, NULL, 0) : PH_ENOMEM;
-  if (err) return err;
-  rare_of(lp)->args = b->oom ? NULL : ph_bytes_new(ctx->env, ph_buf_at(b), ph_buf_size(b));
-  return rare_of(lp)->args ? 0 : PH_ENOMEM;
-}
-
 /* ---- Servers */
-
-static bool is_durable_server(const lph_proc *lp) {
-  return lp && lp->p && lp->module && lp->p->saves && ph_child_of(lp->p);
-}
 
 static lph_proc *own_server(lua_State *L) {
   lph_proc *lp = lph_get(L)->cur->proc;
-  if (!is_durable_server(lp)) lph_raise(L, PH_ENOCHILD, "the caller is no durable gen_server");
+  if (!lph_is_durable_server(lp)) lph_raise(L, PH_ENOCHILD, "the caller is no durable gen_server");
   return lp;
 }
 
-/* The server with the pid at index 1. NULL: it has ended, or its records may be half changed. */
-static lph_proc *live_server(lua_State *L) {
-  const ph_proc *p = ph_proc_find(lph_get(L)->sys, lph_check_pid(L, 1));
-  lph_proc *lp = p && !p->killed && lph_is_lua(p) ? p->data : NULL;
-  return is_durable_server(lp) && lp->has_records && lp->phase == LPH_G_RUN ? lp : NULL;
-}
-
 const ph_child *lph_once_child(lua_State *L) {
-  const lph_proc *lp = live_server(L);
+  const lph_proc *lp = lph_live_server(L);
   const ph_child *c = lp ? ph_child_of(lp->p) : NULL;
   return c && ph_child_has_register(c) ? c : NULL;
 }
 
 static int push_boolean(lua_State *L, bool value) {
   lua_pushboolean(L, value);
-  return 1;
-}
-
-static int push_kind(lua_State *L, const ph_spec *s) {
-  lua_pushstring(L, s->exactly_once ? "exactly_once" : s->durable ? "durable" : "plain");
   return 1;
 }
 
@@ -88,12 +47,6 @@ static int child(lua_State *L) {
   return 5;
 }
 
-static int instance(lua_State *L) {
-  const lph_proc *lp = live_server(L);
-  if (lp) lph_slot_push(lph_get(L), L, rare_of(lp)->instance);
-  return lp != NULL;
-}
-
 static void push_records(lph_ctx *ctx, lua_State *L, ph_reader *r) {
   uint32_t count = 0;
   ph_token key;
@@ -109,24 +62,6 @@ static void push_records(lph_ctx *ctx, lua_State *L, ph_reader *r) {
   }
 }
 
-/* The names are those of lua/phub/once/base/instance.lua. */
-const char *lph_once_refuses_replacement(const ph_bytes *saved) {
-  ph_reader r;
-  ph_token key;
-  uint32_t count;
-  ph_reader_init(&r, saved->data, saved->len);
-  if (ph_r_skip(&r) || ph_r_map(&r, &count)) return NULL;
-  while (count-- > 0 && ph_r_next(&r, &key) == 0 && ph_r_skip(&r) == 0) {
-    if (key.type != PH_T_BIN) continue;
-    if (ph_same(key.ptr, key.len, "J", 1))
-      return "a callback of the child has made calls and is not committed: try again later, or "
-             "discard a suspended one with phub abandon";
-    if (ph_same(key.ptr, key.len, "E", 1))
-      return "the child has ended: a message with its spec gives it a new state";
-  }
-  return NULL;
-}
-
 static void kill_server(const lph_proc *lp) { /* of this node, which takes no memory */
   ph_sys *sys = lp->p->sys;
   (void)!ph_signal(sys, lp->p->pid, lp->p->pid, ph_reason_get(sys, PH_REASON_KILL), true);
@@ -140,13 +75,13 @@ static int attach(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_proc *lp = ctx->cur->proc;
   ph_bytes *value = NULL;
-  if (!is_durable_server(lp) || !ph_child_has_register(ph_child_of(lp->p))) {
+  if (!lph_is_durable_server(lp) || !ph_child_has_register(ph_child_of(lp->p))) {
     if (lp && lp->p) kill_server(lp);
     return 0;
   }
   int err = lph_foreign(ctx, lp) ? ph_child_read(ph_child_of(lp->p), &value) : PH_ENOMEM;
   if (err) return lph_raise(L, err, NULL);
-  lph_rare *rare = rare_of(lp);
+  lph_rare *rare = lph_rare_of(lp);
   ph_bytes_unref(ctx->env, rare->saved);
   rare->saved = value; /* so that an error frees it */
   ph_reader r;
@@ -165,15 +100,7 @@ static int attach(lua_State *L) {
 }
 
 static int has_state(lua_State *L) {
-  return push_boolean(L, rare_of(own_server(L))->saved != NULL);
-}
-
-/* saved_state(pid) -> the packed state as last saved; nothing if the server has ended */
-static int saved_state(lua_State *L) {
-  const lph_proc *lp = live_server(L);
-  const ph_bytes *saved = lp ? rare_of(lp)->saved : NULL;
-  if (saved) lua_pushlstring(L, (const char *)saved->data, saved->len);
-  return saved != NULL;
+  return push_boolean(L, lph_rare_of(own_server(L))->saved != NULL);
 }
 
 /* queued_for() -> ph_msg_queued_for of the message that the server handles, in ms */
@@ -184,7 +111,7 @@ static int queued_for(lua_State *L) {
 }
 
 static int args(lua_State *L) {
-  lph_unpack_bytes(lph_get(L), L, rare_of(own_server(L))->args);
+  lph_unpack_bytes(lph_get(L), L, lph_rare_of(own_server(L))->args);
   return 1;
 }
 
@@ -195,36 +122,10 @@ static int push_packed(lua_State *L, const ph_buf *b) {
   return 1;
 }
 
-/* pack(value, name) -> string; or nil, err */
-static int pack(lua_State *L) {
-  lph_ctx *ctx = lph_get(L);
-  ph_buf *b = &ctx->packed;
-  char path[LPH_PATH];
-  size_t n;
-  const char *name = luaL_checklstring(L, 2, &n);
-  luaL_argcheck(L, n < sizeof path, 2, "a short name expected");
-  memcpy(path, name, n + 1);
-  ph_buf_reset(b);
-  int err = lph_pack(ctx, L, 1, b, path, sizeof path);
-  if (err == PH_ENOMEM || b->oom) return lph_raise(L, PH_ENOMEM, NULL);
-  if (err) return lph_error(L, err, "%s", path);
-  if (ph_buf_size(b) + MARGIN > ctx->max_message && ph_buf_size(b) > ctx->max_message / 2)
-    return lph_error(L, PH_ETOOLARGE, "%s: larger than max_message, less %d bytes", name, MARGIN);
-  return push_packed(L, b);
-}
-
 static ph_key check_packed(lua_State *L, int arg) {
   ph_key packed;
   packed.p = luaL_checklstring(L, arg, &packed.n);
   return packed;
-}
-
-static int unpack(lua_State *L) {
-  ph_key packed = check_packed(L, 1);
-  ph_reader r;
-  ph_reader_init(&r, packed.p, packed.n);
-  int err = lph_unpack(lph_get(L), L, &r);
-  return err ? lph_raise(L, err, NULL) : 1;
 }
 
 /* False if no byte is the first one of a MessagePack extension. */
@@ -243,11 +144,6 @@ static int hash(lua_State *L) {
   return 1;
 }
 
-static int random_integer(lua_State *L) {
-  lua_pushinteger(L, (lua_Integer)ph_random64(lph_get(L)->env));
-  return 1;
-}
-
 /* check_spec(spec) -> true; or nil, err. The values of the fields are checked by the start. */
 static int check_spec(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
@@ -261,7 +157,7 @@ static int check_spec(lua_State *L) {
 
 /* crash(pid) */
 static int crash(lua_State *L) {
-  const lph_proc *lp = live_server(L);
+  const lph_proc *lp = lph_live_server(L);
   if (lp) kill_server(lp);
   return 0;
 }
@@ -269,7 +165,7 @@ static int crash(lua_State *L) {
 /* record(pid, name, value). After an error the server saves nothing more. */
 static int record(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
-  lph_proc *lp = live_server(L);
+  lph_proc *lp = lph_live_server(L);
   ph_key name = check_packed(L, 2);
   ph_buf *b = &ctx->packed;
   char path[LPH_PATH] = "record";
@@ -288,7 +184,7 @@ static int record(lua_State *L) {
 }
 
 void lph_once_put(lua_State *L, ph_key changes) {
-  const lph_proc *lp = live_server(L);
+  const lph_proc *lp = lph_live_server(L);
   if (!lp || ph_hub_records(lp->p, changes) == 0) return;
   kill_server(lp);
   lph_raise(L, PH_ENOMEM, NULL);
@@ -321,7 +217,7 @@ static int save(lua_State *L) {
 
 static int flush(lua_State *L) {
   lph_proc *lp = own_server(L);
-  const ph_bytes *state = rare_of(lp)->saved;
+  const ph_bytes *state = lph_rare_of(lp)->saved;
   int err = lp->p->killed ? 0 : state ? ph_hub_save(lp->p, state->data, state->len) : PH_ENOMEM;
   return err ? lph_raise(L, err, NULL) : 0;
 }
@@ -335,8 +231,8 @@ static int checkpointed(lua_State *L, int status, lua_KContext k) {
  * dropped the changes, so it kills the server: a later checkpoint would pass for their commit. */
 static int checkpoint(lua_State *L) {
   lph_task *t = lph_wait_begin(L, lph_get(L));
-  const lph_proc *lp = live_server(L);
-  const ph_bytes *state = lp ? rare_of(lp)->saved : NULL;
+  const lph_proc *lp = lph_live_server(L);
+  const ph_bytes *state = lp ? lph_rare_of(lp)->saved : NULL;
   int err = !lp ? PH_EEXIT : state ? ph_wait(lph_waiter(t), PH_NEVER) : PH_ENOMEM;
   if (!err) err = ph_child_save(ph_child_of(lp->p), t->w.obj.ref, state->data, state->len);
   if (!err) return lph_wait(L, t, checkpointed);
@@ -353,7 +249,7 @@ static int paced(lua_State *L, int status, lua_KContext k) {
 /* pace(): waits until the pacer admits the calling server */
 static int pace(lua_State *L) {
   const lph_proc *lp = lph_get(L)->cur->proc;
-  if (!is_durable_server(lp)) return 0;
+  if (!lph_is_durable_server(lp)) return 0;
   lph_task *t = lph_wait_begin(L, lph_get(L));
   bool waits = ph_wait(lph_waiter(t), PH_NEVER) == 0 && !ph_pacer_enter(lp->p, t->w.obj.ref);
   if (waits) return lph_wait(L, t, paced);
@@ -422,7 +318,7 @@ static int set_successor(lua_State *L) {
   lua_call(L, lua_gettop(L) - 1, 2);
   if (!lua_islightuserdata(L, 1)) return 2;
   ph_op *op = lua_touserdata(L, 1);
-  bool lives = is_durable_server(lp); /* a handler of a hook may have stopped the hub */
+  bool lives = lph_is_durable_server(lp); /* a handler of a hook may have stopped the hub */
   if (lives) push_unsigned(L, ph_child_set_successor(ph_child_of(lp->p), op));
   ph_op_free(op);
   return lives ? 1 : lph_error(L, PH_ENOTALIVE, NULL);
@@ -443,7 +339,7 @@ static int opening(lua_State *L) {
 
 /* roll_back(pid, without delay) */
 static int roll_back(lua_State *L) {
-  lph_proc *lp = live_server(L);
+  lph_proc *lp = lph_live_server(L);
   if (lp) lp->unsaved = true;
   if (lp && lua_toboolean(L, 2)) ph_child_expect_rollback(ph_child_of(lp->p));
   return 0;
@@ -455,7 +351,7 @@ static int set_activity(lua_State *L) {
   static const ph_activity activities[] = {PH_ACTIVITY_CALLBACK, PH_ACTIVITY_IDLE,
                                            PH_ACTIVITY_SUSPENDED};
   int index = luaL_checkoption(L, 2, NULL, names);
-  const lph_proc *lp = live_server(L);
+  const lph_proc *lp = lph_live_server(L);
   if (lp) ph_child_set_activity(ph_child_of(lp->p), activities[index]);
   return 0;
 }
@@ -467,7 +363,7 @@ static int begin_step(lua_State *L) {
 }
 
 static int set_idle(lua_State *L) {
-  rare_of(own_server(L))->has_work = !lua_toboolean(L, 1);
+  lph_rare_of(own_server(L))->has_work = !lua_toboolean(L, 1);
   return 0;
 }
 
@@ -496,7 +392,7 @@ static int skip_timer(lua_State *L) {
 
 /* saved_due(pid, name) -> the wall time of that timer as last saved; nothing if it has none */
 static int saved_due(lua_State *L) {
-  lph_proc *lp = live_server(L);
+  lph_proc *lp = lph_live_server(L);
   luaL_checktype(L, 2, LUA_TSTRING);
   uint64_t due = lp ? lph_timer_saved_due(L, lp, 2) : 0;
   return due ? push_unsigned(L, due) : 0;
@@ -516,13 +412,7 @@ static int set_actor(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_proc *lp = ctx->cur->proc;
   if (!lp || !lph_foreign(ctx, lp)) return lph_raise(L, PH_ENOMEM, NULL);
-  rare_of(lp)->is_actor = true;
-  return 0;
-}
-
-static int intercept(lua_State *L) {
-  lph_proc *lp = lph_get(L)->cur->proc;
-  if (lp) lp->intercepted = lua_toboolean(L, 1);
+  lph_rare_of(lp)->is_actor = true;
   return 0;
 }
 
@@ -538,10 +428,6 @@ static int is_respawned(lua_State *L) {
   return push_boolean(L, lp && lp->is_respawned);
 }
 
-static int is_intercepted(lua_State *L) {
-  return push_boolean(L, lph_is_intercepted(lph_get(L)));
-}
-
 /* ---- Hubs */
 
 static const ph_hub *hub_of(lua_State *L) {
@@ -549,17 +435,10 @@ static const ph_hub *hub_of(lua_State *L) {
   return hub ? hub->h : NULL;
 }
 
-static const ph_row *row_of(lua_State *L) {
-  size_t n;
-  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
-  const char *id = luaL_checklstring(L, 2, &n);
-  return hub && lph_id_fits(n) ? ph_hub_find(hub->h, id, n) : NULL;
-}
-
 /* start_of(hub, id) -> the tag of the child's start, and ph_row_is_requested; nothing if this node
  * does not know the start */
 static int start_of(lua_State *L) {
-  const ph_row *row = row_of(L);
+  const ph_row *row = lph_row_arg(L);
   if (!row) return 0;
   const ph_hub *h = hub_of(L);
   push_unsigned(L, ph_row_start_tag(h, row));
@@ -567,33 +446,9 @@ static int start_of(lua_State *L) {
   return 2;
 }
 
-/* kind(hub, id) -> "exactly_once", "durable" or "plain"; likewise */
-static int kind(lua_State *L) {
-  const ph_row *row = row_of(L);
-  return row ? push_kind(L, ph_row_spec(row)) : 0;
-}
-
 static int is_stopping(lua_State *L) {
   const ph_hub *h = hub_of(L);
   return push_boolean(L, !h || ph_hub_is_stopping(h));
-}
-
-/* gen_server.step([name,] fn) */
-static int step(lua_State *L) {
-  enum { MOST_NAME = 255 };
-  bool is_named = lua_type(L, 1) == LUA_TSTRING;
-  int fn = is_named ? 2 : 1;
-  if (is_named)
-    luaL_argcheck(L, lua_rawlen(L, 1) > 0 && lua_rawlen(L, 1) <= MOST_NAME, 1,
-                  "a name of 1 to 255 bytes expected");
-  lph_check_callable(L, fn);
-  luaL_argcheck(L, lua_gettop(L) == fn, fn + 1,
-                "a step takes no arguments: wrap the call in a function");
-  if (!is_named) {
-    lua_pushnil(L);
-    lua_insert(L, 1);
-  }
-  return lph_intercept(L, "step", NULL);
 }
 
 static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
@@ -609,27 +464,20 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_has_state", has_state},
                                      {"once_has_timer", has_timer},
                                      {"once_hash", hash},
-                                     {"once_instance", instance},
-                                     {"once_intercept", intercept},
-                                     {"once_is_intercepted", is_intercepted},
                                      {"once_set_respawned", set_respawned},
                                      {"once_is_respawned", is_respawned},
                                      {"once_is_stopping", is_stopping},
-                                     {"once_kind", kind},
                                      {"once_opening", opening},
                                      {"once_order_timers", order_timers},
                                      {"once_pace", pace},
-                                     {"once_pack", pack},
                                      {"once_pack_state", pack_state},
                                      {"once_queued_for", queued_for},
-                                     {"once_random", random_integer},
                                      {"once_record", record},
                                      {"once_refuse", refuse},
                                      {"once_restarts", restarts},
                                      {"once_roll_back", roll_back},
                                      {"once_save", save},
                                      {"once_saved_due", saved_due},
-                                     {"once_saved_state", saved_state},
                                      {"once_set_activity", set_activity},
                                      {"once_set_actor", set_actor},
                                      {"once_set_ended", set_ended},
@@ -639,9 +487,6 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_start", start},
                                      {"once_start_of", start_of},
                                      {"once_timers_differ", timers_differ},
-                                     {"once_unpack", unpack},
-                                     {"once_wrap_reading", lph_wrap_reading},
-                                     {"server_step", step},
                                      {NULL, NULL}};
 
 void lph_once_open(lph_ctx *ctx, lua_State *L) {
@@ -649,12 +494,4 @@ void lph_once_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_record_functions);
   lph_setfuncs(ctx, L, lph_segment_functions);
   lph_pairs_open(ctx, L);
-  lua_pushlstring(L, LPH_KEYS_TIMER, sizeof LPH_KEYS_TIMER - 1);
-  lua_setfield(L, -2, "once_timer");
-  if (!ctx->kind_slots[LPH_KIND_ENVELOPE]) {
-    lua_newtable(L);
-    lph_kind_set(ctx, L, LPH_KIND_ENVELOPE);
-  }
-  lph_kind_push(ctx, L, LPH_KIND_ENVELOPE);
-  lua_setfield(L, -2, "once_envelope");
 }

@@ -12,14 +12,5 @@ extern const luaL_Reg lph_segment_functions[]; /* segments.c */
 const struct ph_child *lph_once_child(lua_State *L);
 /* As ph_hub_records for that server. Raises, and then the server saves nothing more. */
 void lph_once_put(lua_State *L, ph_key changes);
-/* True if this hub can run children with `exactly_once`. */
-bool lph_once_is_possible(lph_ctx *ctx, ph_hub *h);
-extern const char lph_once_impossible[]; /* the message otherwise */
-/* A server that may become a child with `exactly_once` keeps the argument of `init`, which is at
- * idx, for a new state after its end. Never raises. PH_ENOMEM */
-int lph_once_keep_args(lua_State *L, lph_proc *lp, int idx) PH_MUST_CHECK;
-/* Why an operator must not replace the state in this saved value; NULL: nothing speaks against it.
- */
-const char *lph_once_refuses_replacement(const ph_bytes *saved);
 
 #endif

@@ -137,14 +137,6 @@ static int restore_last_use(lua_State *L) {
   return 0;
 }
 
-/* key_memory() -> the bytes and the number of the keys in this node's memory */
-static int key_memory(lua_State *L) {
-  const ph_key_totals *keys = lph_get(L)->sys->env->keys;
-  lua_pushinteger(L, (lua_Integer)keys->bytes);
-  lua_pushinteger(L, (lua_Integer)keys->count);
-  return 2;
-}
-
 /* key_holders(hub, part) -> the numbers of those keys by child id, for a page of the registry; and
  * the next part, unless that page was the last one */
 static int key_holders(lua_State *L) {
@@ -209,7 +201,6 @@ const luaL_Reg lph_record_functions[] = {{"hub_declare_type", declare_type},
                                          {"hub_uptime", hub_uptime},
                                          {"once_take_hold_up", take_hold_up},
                                          {"key_holders", key_holders},
-                                         {"key_memory", key_memory},
                                          {"once_add_messages", add_messages},
                                          {"once_count_keys", count_keys},
                                          {"once_credit_wakeup", credit_wakeup},

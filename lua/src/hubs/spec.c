@@ -3,7 +3,7 @@
 #include "hub/host/state.h"
 #include "hubs/hubs.h"
 #include "hubs/in_memory.h"
-#include "hubs/once.h"
+#include "hubs/once_base.h"
 #include "values/values.h"
 
 /* The fields of a spec in the order in which they are packed: equal specs give equal bytes. */
@@ -367,9 +367,10 @@ int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph
     ph_spec_unref(specs, spec);
     return lph_refuse(L, PH_EINCOMPATIBLE, "durable", "a durable child has one instance");
   }
-  if (spec->exactly_once && !lph_once_is_possible(hub->ctx, hub->h)) {
+  const char *refusal = spec->exactly_once ? lph_once_refuses_hub(hub->ctx, hub->h) : NULL;
+  if (refusal) {
     ph_spec_unref(specs, spec);
-    return lph_refuse(L, PH_EINCOMPATIBLE, "exactly_once", lph_once_impossible);
+    return lph_refuse(L, PH_EINCOMPATIBLE, "exactly_once", refusal);
   }
   if (spec->durable && lph_refuses_savers(hub) && !ph_hub_is_durable(hub->h, id, id_len)) {
     ph_spec_unref(specs, spec);

@@ -7,7 +7,7 @@
 
 #include "hub/host/state.h"
 #include "hubs/hubs.h"
-#include "hubs/once.h"
+#include "hubs/once_base.h"
 #include "hubs/rows.h"
 #include "process/once.h"
 #include "values/versioned.h"

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hubs/once.h"
 #include "modules/modules.h"
 #include "process/async.h"
 #include "process/heritage.h"
@@ -127,7 +126,7 @@ static int start(lua_State *L, bool link) {
   lp->detached = !link && ctx->cur->kind != LPH_T_START;
   /* the main chunk's process stands for the OS process: it is linked to nothing by a start */
   rc = prepare(ctx, lp, &o, link && ctx->cur->proc != &ctx->main_proc);
-  if (rc == 0 && ctx->has_once) rc = lph_once_keep_args(L, lp, 2);
+  if (rc == 0 && ctx->has_once) rc = lph_once->keep_args(L, lp, 2);
   if (rc < 0) {
     ph_exit(lp->p, ph_reason_get(ctx->sys, PH_REASON_KILLED));
     return lph_error(L, rc, NULL);

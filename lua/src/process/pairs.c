@@ -423,18 +423,10 @@ static int following_key(lua_State *L, ordering *o) {
   return 1;
 }
 
-static int unordered_next(lua_State *L) {
-  luaL_checktype(L, SOURCE, LUA_TTABLE);
-  lua_settop(L, PREVIOUS);
-  if (lua_next(L, SOURCE)) return 2;
-  lua_pushnil(L);
-  return 1;
-}
-
 /* upvalue: the context */
 static int next(lua_State *L) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
-  if (!lph_is_ordered(ctx)) return unordered_next(L);
+  if (!lph_is_ordered(ctx)) return lph_unordered_next(L);
   luaL_checktype(L, SOURCE, LUA_TTABLE);
   lua_settop(L, PREVIOUS);
   ordering o = {.ctx = ctx, .keeps_digests = true};
@@ -506,10 +498,11 @@ static void replace_next(lph_ctx *ctx, lua_State *L, int globals) {
 }
 
 void lph_pairs_open(lph_ctx *ctx, lua_State *L) {
-  static const luaL_Reg functions[] = {
-      {"once_begin_order", begin_order},     {"once_begin_reader", begin_reader},
-      {"once_has_old_rules", has_old_rules}, {"once_set_key_order", set_key_order},
-      {"unordered_next", unordered_next},    {NULL, NULL}};
+  static const luaL_Reg functions[] = {{"once_begin_order", begin_order},
+                                       {"once_begin_reader", begin_reader},
+                                       {"once_has_old_rules", has_old_rules},
+                                       {"once_set_key_order", set_key_order},
+                                       {NULL, NULL}};
   luaL_checkstack(L, 8, NULL);
   lph_setfuncs(ctx, L, functions);
   lua_pushglobaltable(L);

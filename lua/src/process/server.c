@@ -511,7 +511,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
       return -1;
     }
   } else if (t->proc->p->saves && is_for_dispatcher(L, t)) {
-    return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, 0);
+    return lph_once->push_dispatch(L, t, AT_MODULE, AT_STATE, 0);
   }
   if (!lph_push_migration(L, t) && !lph_get_callback(L, AT_MODULE, name)) {
     lua_pop(L, 1);
@@ -547,7 +547,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     t->given_type = (int8_t)lua_type(L, -1);
   }
   if (request && m->by_id && lph_is_envelope(ctx, L, -1) && !lph_take_state_request(ctx, L))
-    return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
+    return lph_once->push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
   if (m->cls != PH_C_CALL) return 2;
   lph_push_pid(L, m->ref);
   return 3;
@@ -833,7 +833,7 @@ static ph_run terminate_anew(lph_proc *lp, ph_bytes *reason, bool dead) {
 
 static int interrupted_body(lua_State *L) {
   lph_task *t = lua_touserdata(L, AT_TASK);
-  int nargs = lph_push_interruption(L, t);
+  int nargs = lph_once->push_interruption(L, t);
   return went_on(L, lua_pcallk(L, nargs, 2, AT_MSGH, (lua_KContext)t, went_on), (lua_KContext)t);
 }
 

@@ -10,9 +10,10 @@
  * connected to, and must not be taken for a member of their hub. */
 #define LPH_OFFLINE_HUB "phub.offline"
 
-extern const luaL_Reg lph_snapshot_functions[]; /* snapshot.c */
-extern const luaL_Reg lph_backup_functions[];   /* backup.c */
-extern const luaL_Reg lph_entries_functions[];  /* entries.c */
+extern const luaL_Reg lph_snapshot_functions[];      /* snapshot.c */
+extern const luaL_Reg lph_backup_functions[];        /* backup.c */
+extern const luaL_Reg lph_entries_functions[];       /* entries.c */
+extern const luaL_Reg lph_segment_match_functions[]; /* segment_match.c */
 
 /* A zeroed userdata with these methods [-0, +1] */
 void *lph_push_object(lua_State *L, size_t size, const char *type, const luaL_Reg *methods);

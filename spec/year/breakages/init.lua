@@ -98,7 +98,7 @@ breakages.all = {
     name = "batch_answered_before_commit", -- the sender forgets casts that the target can still lose
     file = "phub/once/delivery/batches.lua",
     right = "core.server_reply(caller,",
-    wrong = "core.once_answer(caller,",
+    wrong = 'require "phub.app.core".once_answer(caller,',
     entry = "stalled commits",
     failure = "has lost the cast %S+batch",
   },

@@ -1,7 +1,7 @@
 -- Starts the hub of actors.
 local added_fields = require "phub.actor.base.added_fields"
 local config = require "phub.hub.config"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local demands = require "phub.hub.demands"
 local field_record = require "phub.actor.base.field_record"
 local future = require "phub.future"

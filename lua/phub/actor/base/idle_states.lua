@@ -1,6 +1,6 @@
 -- Between methods, `data` of an instance is its packed state. A major garbage collection visits every table, so the
 -- tables of all awake actors would stop the node. Each method gets fresh tables anyway, and these now die young.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local idle_states = {}
 

@@ -6,7 +6,7 @@
 local ask = require "phub.peer.ask"
 local backoff = require "phub.internal.backoff"
 local context = require "phub.actor.base.context"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local existence = require "phub.hub.existence"
 local gen_server = require "phub.gen_server"
 local hidden = require "phub.actor.hidden"

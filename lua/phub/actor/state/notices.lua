@@ -7,7 +7,7 @@
 --   2. The actor copies the numbers that it sees into the notice, together with its newest state.
 --   3. A notice with the current number was therefore made after the read had ended, and its state is at least as new.
 --   4. Notices of one process arrive in order. After one from another instance of the actor, the subscriber reads again.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local idle_states = require "phub.actor.base.idle_states"
 local once = require "phub.once"
 

@@ -1,7 +1,7 @@
 -- What phub itself keeps for an actor, beside the state: its incarnation, and groups of keyed values such as the ids of
 -- its tasks. Like rows, they commit with the method, cost what each change costs, and end with the actor. They count
 -- against no limit, and neither `self` nor `phub state` shows them.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local format = require "phub.rows.format"
 local once = require "phub.once"
 

@@ -1,6 +1,6 @@
 -- Reads the committed states of actors.
 local catalog = require "phub.find.catalog"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local defaults = require "phub.actor.state.defaults"
 local hub_states = require "phub.hub.states"
 local migration = require "phub.actor.state.migration"

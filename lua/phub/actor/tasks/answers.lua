@@ -6,7 +6,7 @@
 -- 1. The sender's code lacked the marker, and the new code has it. Its replay will answer false, so the receiver does.
 -- 2. The sender has got true, and the receiver's node lacks the marker. The receiver waits for code that has it.
 local code = require "phub.actor.base.code"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local marker_names = require "phub.actor.tasks.marker_names"
 local once = require "phub.once"
 local parents = require "phub.actor.tasks.parents"

@@ -1,5 +1,5 @@
 -- A job is what a task or an item of a map has to do. Hidden actors store jobs, so their form must stay readable.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local hidden_specs = require "phub.actor.base.hidden_specs"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"

@@ -1,6 +1,6 @@
 -- The owner's side of tasks: it lists their ids, starts and cancels them with its commits, and checks their messages.
 local context = require "phub.actor.base.context"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local hidden_specs = require "phub.actor.base.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
 local messages = require "phub.actor.base.messages"

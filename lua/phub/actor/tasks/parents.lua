@@ -4,7 +4,7 @@
 -- task. A parent waits for its child, so its replay stops with the answers that it would have sent.
 local ask = require "phub.peer.ask"
 local backoff = require "phub.internal.backoff"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local jobs = require "phub.actor.tasks.jobs"
 local once = require "phub.once"
 local registry = require "phub.actor.base.registry"

@@ -5,7 +5,7 @@
 -- timer's note says it, with one letter for each table in the order of the name. A timer that was set in a trace has "+"
 -- and the traceparent before these letters. If an object has null members, ";" and the letters follow again, each with
 -- the escaped names of such members. 0.9.0 does not read that far.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local timer_names = { MAX_BYTES = 64 << 10 }
 

@@ -2,7 +2,7 @@
 --
 -- Lost outcomes do no harm, since their requests are safe to repeat. Each line ends with a full stop, which shows that
 -- the line is whole. An outcome names its actor by id and by POSITION/CHECKSUM, so reading the file keeps no ids.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local progress = require "phub.command.each.progress"
 local task = require "phub.find.task"
 

@@ -1,5 +1,5 @@
 -- The rows of an actor in `phub state get` and `set`: between their records and the field "rows" of a line.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local format = require "phub.rows.format"
 
 local state_rows = {}

@@ -1,5 +1,5 @@
 -- Who sends a request. The checks return the response that denies the request, or nil.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local is_loopback = require "phub.gateway.base.is_loopback"
 local jwt = require "phub.gateway.auth.jwt"
 local response = require "phub.gateway.http.response"

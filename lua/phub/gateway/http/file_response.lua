@@ -1,5 +1,5 @@
 -- Answers a request for one file: validators, preconditions and ranges (RFC 9110, sections 8.8, 13 and 14).
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dates = require "phub.http.dates"
 local input = require "phub.gateway.http.input"
 local response = require "phub.gateway.http.response"

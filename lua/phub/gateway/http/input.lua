@@ -1,6 +1,6 @@
 -- Parses the target and the body of a request.
 local as_utf8 = require "phub.internal.as_utf8"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local json = require "phub.json"
 local shapes = require "phub.internal.shapes"
 

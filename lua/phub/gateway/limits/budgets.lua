@@ -7,7 +7,7 @@
 --   * It gets more of a resource only while it holds less than its budget.
 --   * Of a limit, it leaves an eighth to the backends, and at least as much as it holds to the other users. So one greedy
 --     user gets under half of a limit, two get under a third each, and a newcomer always finds room.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local failure = require "phub.gateway.base.failure"
 local metrics = require "phub.gateway.base.metrics"
 local reclaim = require "phub.httpd.reclaim"

@@ -2,7 +2,7 @@
 --
 -- Actors store the keys, so the gateway estimates their memory. It remembers a fingerprint of each key, because a repeated
 -- call stores nothing, and must get its outcome even when the budget is used up.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local KEY_BYTES = 200    -- of a record and its fingerprint, without the key and the reply
 local ACTOR_BYTES = 4096 -- a key keeps a child in memory, even if the actor does not exist

@@ -2,7 +2,7 @@
 --
 -- Watches with equal actor, action and claims share a grant. Its checks run one at a time, outside feeds and writers,
 -- so a slow `allow` delays no other grant.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local json = require "phub.json"
 local new_pool = require "phub.gateway.live.pool"
 local permission = require "phub.gateway.auth.permission"

@@ -1,6 +1,6 @@
 -- Reads actors' states and turns them into views, whatever the transport.
 local admission = require "phub.gateway.limits.admission"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local cpu_shares = require "phub.operator.cpu_shares"
 local entry_points = require "phub.internal.entry_points"
 local failure = require "phub.gateway.base.failure"

@@ -2,7 +2,7 @@
 -- off. Each holds a lease like an HTTP request from its arrival on, and runs even if the socket has closed meanwhile.
 local admission = require "phub.gateway.limits.admission"
 local call = require "phub.gateway.call"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local failure = require "phub.gateway.base.failure"
 local hub = require "phub.actor.base.hub"
 local message = require "phub.gateway.websocket.message"

@@ -1,6 +1,6 @@
 -- Waits for the input and the deadlines of all idle sockets of this node, in one process that runs while there are any.
 -- A process for each would double their memory.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local idle = {}
 

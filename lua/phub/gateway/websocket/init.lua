@@ -7,7 +7,7 @@
 --   idle.lua        waits for the sockets that have no process
 --   output.lua      the frames that wait for a slow client
 local Connection = require "phub.gateway.websocket.connection"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local response = require "phub.gateway.http.response"
 local Session = require "phub.gateway.websocket.session"
 

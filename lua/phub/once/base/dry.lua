@@ -2,7 +2,7 @@
 --
 -- While there is an examiner, every instance in this OS process is dry. A dry instance delivers none of its casts, and
 -- handles no message. It replays its journal, and stops at the first place where it would act, wait or commit.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 ---@alias phub.once.dry_stop
 ---| "idle"        there is nothing to replay

@@ -16,7 +16,7 @@
 --   finishing   the callback is being committed, or its failure is being recorded
 --   suspended   the callback has failed after an effect, or must not run here. The process pauses and exits
 --   parked      between two processes
-local core = require "phub.core"
+local core = require "phub.app.core"
 local values = require "phub.once.base.values"
 
 ---@alias phub.once.instance_phase "starting"|"idle"|"ended"|"running"|"finishing"|"suspended"|"parked"

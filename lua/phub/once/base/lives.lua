@@ -2,7 +2,7 @@
 --
 -- The start alone would not do: a child that has ended stays for its keys, and can get a new state meanwhile. Only such
 -- a state gets a mark, so most children store nothing for it.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local rows = require "phub.hub.rows"
 
 local lives = { NO_START = 2, IN_DOUBT = 4 } -- the tags of starts are odd: see core/hub/host/once.h

@@ -2,7 +2,7 @@
 -- as the readers of actors are. A read may be repeated at will, so its code must not act, and it needs neither
 -- ticket nor receipt.
 local contexts = require "phub.once.base.context"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local values = require "phub.once.base.values"
 
 local passive = {}

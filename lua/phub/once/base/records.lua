@@ -1,6 +1,6 @@
 -- Records that belong to a module's state, such as the rows of an actor. They are committed with the callback that has
 -- changed them, and end with the state.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local records = { INCARNATION = "I" } -- exists if lua/phub/actor/state/records.lua has any record
 

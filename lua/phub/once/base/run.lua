@@ -13,7 +13,7 @@
 --
 -- Most runs only change the state and reply. A feature keeps what it needs in further fields of the run, and setting any
 -- of them *marks* the run. So no feature can forget its mark, and an unmarked run commits without asking any.
-local core = require "phub.core"
+local core = require "phub.app.core"
 require "phub.future"
 
 local runs = {}

@@ -1,5 +1,5 @@
 -- What a move or a leaving node waits for: for a step, but not for the calls of an instance that has ended.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local shutdown = {}
 

@@ -1,5 +1,5 @@
 -- The values that exactly-once messages are made of: ids, envelopes, packed bodies and outcomes.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local refusal = require "phub.internal.refusal"
 
 local values = {}

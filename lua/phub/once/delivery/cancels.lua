@@ -3,7 +3,7 @@
 -- A busy child cannot read its mailbox, so the target's node accepts the cancel. A cancel has a queue of its own, because
 -- a repeated `prepare` of the message that has started the target may be waiting in that mailbox.
 local ask = require "phub.peer.ask"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"

@@ -2,7 +2,7 @@
 --
 -- Nodes share no clock, so the time counts from the call's arrival in the mailbox. It passes only while this node runs
 -- processes: dropping relieves a busy node, and gains nothing for calls that wait behind a blocked child on an idle one.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 local expiry = {}
 

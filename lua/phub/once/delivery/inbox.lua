@@ -3,7 +3,7 @@
 -- A message from another child runs only with a ticket, which is good for one execution by this instance. The sender
 -- uses a ticket only after it has checked its fence. So a copy that arrives after its receipt was dropped has no valid
 -- ticket, however late it is, and a message that changes nothing needs no receipt.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local instances = require "phub.once.base.instance"
 local keys = require "phub.once.delivery.keys"
 

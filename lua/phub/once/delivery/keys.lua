@@ -2,7 +2,7 @@
 --
 -- A child with keys has a clock of its own, which follows the hub's uptime (doc/dev/uptime.md) for one period at a time.
 -- Then the child has to show that it serves too, by handling a timer. A sleeper does so only when its last key has expired.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local instances = require "phub.once.base.instance"
 local segments = require "phub.once.delivery.segments"
 local sweeps = require "phub.once.delivery.sweeps"

@@ -6,7 +6,7 @@
 -- While the reply waits for the reports of other children, the target asks instead whether these still exist.
 local ask = require "phub.peer.ask"
 local backoff = require "phub.internal.backoff"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local values = require "phub.once.base.values"
 
 local reminders = {}

@@ -1,6 +1,6 @@
 -- Sealed idempotency keys, which stay in the storage: doc/dev/keys.md. lua/src/hubs/segments.c does the work.
 local body_cache = require "phub.once.delivery.body_cache"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local damaged_keys = require "phub.internal.damaged_keys"
 
 local segments = {}

@@ -3,7 +3,7 @@
 --
 -- Messages do not carry their spec. So a call is refused with `err.needs_spec`, sends the spec and is repeated. A cast cannot
 -- be refused, and lua/src/hubs/messages.c sends the spec ahead of it.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local instances = require "phub.once.base.instance"
 local keys = require "phub.once.delivery.keys"
 local lives = require "phub.once.base.lives"

@@ -3,7 +3,7 @@
 -- A sweep first scans all keys, and then removes the expired ones, oldest first. A storage has written them in that order,
 -- so a slice changes few pages. Slices grow with the keys that the child adds meanwhile, so no load can outrun a sweep.
 -- Expired segments go last.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local instances = require "phub.once.base.instance"
 
 local sweeps = {}

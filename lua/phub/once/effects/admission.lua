@@ -3,7 +3,7 @@
 --
 -- The entry is marked with `is_unsent` during a wait if nothing has been sent so far. The removal of that mark is
 -- committed before the next attempt, so whatever may have begun before a crash counts as sent.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local entries = require "phub.once.replay.entries"
 local journal = require "phub.once.replay.journal"
 local permits = require "phub.limits.permits"

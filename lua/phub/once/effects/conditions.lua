@@ -4,7 +4,7 @@
 -- begins, and with its outcome before the task goes on. The watch itself is not recorded, so a replay begins it again.
 local actions = require "phub.once.effects.actions"
 local cancels = require "phub.once.delivery.cancels"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local dry = require "phub.once.base.dry"
 local journal = require "phub.once.replay.journal"
 local retries = require "phub.once.replay.retries"

@@ -1,5 +1,5 @@
 -- The waiting of a durable sleep, for all versions of the journal.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local divergence = require "phub.once.replay.divergence"
 local dry = require "phub.once.base.dry"
 local journal = require "phub.once.replay.journal"

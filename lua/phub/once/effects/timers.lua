@@ -3,7 +3,7 @@
 -- A replay passes its recorded calls, steps and sleeps at once, so it lags behind the clock by a known time. A timer that it
 -- sets is due that much earlier, and may be overdue. The lag ends with the first outcome that the journal lacks.
 local backpressure = require "phub.once.delivery.backpressure"
-local core = require "phub.core"
+local core = require "phub.app.core"
 local notes = require "phub.once.replay.notes"
 local rehearsal = require "phub.once.replay.rehearsal"
 local stable_ids = require "phub.once.replay.stable_ids"

@@ -1,5 +1,5 @@
 -- Lets a replay recognise a call that unchanged code makes from the same place.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local program = require "phub.internal.program"
 local sources = require "phub.internal.sources"
 

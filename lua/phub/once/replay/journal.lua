@@ -6,7 +6,7 @@
 -- A replay may differ from the journal only where nothing has left the callback: it may change, add or drop a cast that
 -- was not sent, and it may add a step that only reads the time or a random number. So each attempt builds a list
 -- from recorded and new entries, and `journal.write` puts that list in place of the entries that it has consumed.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local divergence = require "phub.once.replay.divergence"
 local draws = require "phub.once.replay.draws"
 local due_times = require "phub.once.replay.due_times"

@@ -3,7 +3,7 @@
 -- The second run starts from the saved state, and gets the entries of the first with their outcomes, failures included.
 -- So nothing leaves it, and no step's function runs. Its sleeps and timers are muted in intercept.lua, its casts and sends
 -- are dropped with the run, and the commit uses only the first run's results.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local entries = require "phub.once.replay.entries"
 local errors = require "phub.internal.error"
 local module_values = require "phub.once.replay.module_values"

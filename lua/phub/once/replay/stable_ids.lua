@@ -8,7 +8,7 @@
 --
 -- A call from outside has none: its idempotency key may be used again after it has expired. Ids are then random.
 -- Only new entries get such ids, and a replay takes those of the journal, so no journal depends on the derivation.
-local core = require "phub.core"
+local core = require "phub.app.core"
 local instances = require "phub.once.base.instance"
 local notes = require "phub.once.replay.notes"
 local release = require "phub.internal.release"

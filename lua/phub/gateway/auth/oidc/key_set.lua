@@ -1,6 +1,6 @@
 -- The usable keys of a JSON Web Key Set (RFC 7517), and the tokens that they have been found to sign.
 -- A key has one algorithm, whatever a token's header says. A set never changes, so a withdrawn key takes its tokens along.
-local core = require "phub.core"
+local core = require "phub.app.core"
 
 ---@class phub.gateway.public_key
 ---@field id any  the `kid`

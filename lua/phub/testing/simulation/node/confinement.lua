@@ -56,11 +56,11 @@ local function redirect_hubs()
     config.storage = config.storage and DATABASE
     return start_link(config)
   end)
-  rawset(core, "votes_load", function() end)
-  rawset(core, "hub_start", function(checked, ...)
+  function core.votes_load() end
+  function core.hub_start(checked, ...)
     checked.votes_file = nil
     return hub_start(checked, ...)
-  end)
+  end
 end
 
 local function detach_terminal()
