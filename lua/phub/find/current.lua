@@ -3,9 +3,9 @@
 --
 -- Each actor is judged once, by one state. The actors that storages would misjudge are listed first. So one that stores
 -- its new state meanwhile is listed twice rather than never.
-local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local fields = require "phub.find.fields"
+local in_use = require "phub.app.in_use"
 local order = require "phub.find.order"
 local pages = require "phub.find.pages"
 local program = require "phub.internal.program"
@@ -233,7 +233,7 @@ end
 ---@param deadline number
 ---@return phub.find.result?, phub.error?
 function current.find(fetch, plan, deadline)
-  local def = catalog.get(plan.type)
+  local def = in_use.actor_types[plan.type]
   if not def or plan.is_stored or plan.below_version or not uses_fields(plan) then return fetch(plan) end
   local self = setmetatable({ def = def, plan = plan, fetch = fetch, deadline = deadline,
     shown = shown_names(def, plan), is_judged = {}, rows = {}, total = 0 }, Judgement)

@@ -1,11 +1,13 @@
 -- The node's side of `phub index`: builds the indexes that the actor types declare, without blocking saves.
-local catalog = require "phub.find.catalog"
+local actor_names = require "phub.internal.actor_names"
 local connection = require "phub.hub.connection"
 local core = require "phub.core"
+local in_use = require "phub.app.in_use"
 local sql = require "phub.find.sql"
 
 local indexes = {}
 
+local HUB = actor_names.HUB
 ---@class phub.find.index
 ---@field name string
 ---@field status "present"|"built"|"undeclared"|"dropped"
@@ -36,7 +38,7 @@ end
 ---@param drops boolean
 ---@return phub.find.index[]
 local function build(drops)
-  local database <close>, hub, place = connection.new(catalog.HUB), core.find_database(catalog.HUB)
+  local database <close>, hub, place = connection.new(HUB), core.find_database(HUB)
   local function run(...) return assert(database:run({ { ... } }, math.huge)) end
   local function drop(name) run("drop index concurrently if exists phub." .. name) end
   run("select phub.verify($1::bigint, $2::bigint)", tostring(hub), tostring(place))
@@ -45,7 +47,7 @@ local function build(drops)
   local prefix, is_valid, is_declared, report = ("find_%x_"):format(hub), {}, {}, {}
   local existing = run(EXISTING, prefix)
   for _, row in ipairs(existing) do is_valid[row[1]] = row[2] == "true" end
-  for _, def in ipairs(catalog.types()) do
+  for _, def in ipairs(in_use.list_actor_types()) do
     for _, names in ipairs(def.index or {}) do
       local definition = sql.index(hub, def.name, names)
       local name = prefix .. hash(definition)
@@ -69,8 +71,8 @@ end
 ---@return phub.find.index[]|false|nil  false: the hub has no database
 ---@return phub.error?
 function indexes.build(drops)
-  if not core.is_alive(catalog.HUB) then return nil, core.error("not_alive", core.node_self() .. " runs no actors") end
-  if not core.find_database(catalog.HUB) then return false end
+  if not core.is_alive(HUB) then return nil, core.error("not_alive", core.node_self() .. " runs no actors") end
+  if not core.find_database(HUB) then return false end
   local ok, result = pcall(build, drops)
   if ok then return result end
   if type(result) ~= "table" then error(result, 0) end

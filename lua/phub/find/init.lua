@@ -1,17 +1,18 @@
 -- Queries over the saved states of all actors of a type: `Type.find` and `Type.count`.
 -- doc/dev/find.md explains the design.
+local actor_names = require "phub.internal.actor_names"
 local ask = require "phub.peer.ask"
-local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local current = require "phub.find.current"
 local fields = require "phub.find.fields"
+local in_use = require "phub.app.in_use"
 local pages = require "phub.find.pages"
 local query = require "phub.find.query"
 local task = require "phub.find.task"
 
 local find = {}
 
-local HUB = catalog.HUB
+local HUB = actor_names.HUB
 local TIMEOUT_MS = 10000
 local FORWARDED_SHARE = 0.95 -- of the time that is left, so that the member's error arrives in time
 local STEP_MARGIN = (" "):rep(64) -- stands for what a step records beside its result
@@ -134,7 +135,7 @@ end
 ---@return table<string, true>
 function find.declared_fields(type_name)
   local declared = {}
-  for _, def in ipairs(catalog.types()) do
+  for _, def in ipairs(in_use.list_actor_types()) do
     if def.name == type_name then
       for field in pairs(def.state) do declared[tostring(field)] = true end
       for _, index in ipairs(def.index or {}) do
@@ -150,7 +151,7 @@ end
 ---@return integer?, phub.error?
 function find.version(type_name)
   local names = {}
-  for i, def in ipairs(catalog.types()) do
+  for i, def in ipairs(in_use.list_actor_types()) do
     if def.name == type_name then return def.state_version or 1 end
     names[i] = def.name
   end

@@ -1,9 +1,9 @@
 -- Finds in PostgreSQL. Each hub has a pool of workers with connections of their own, so finds delay no commit.
 -- A *report* is a find that may read all actors of its type. Reports leave one worker to the other finds.
-local catalog = require "phub.find.catalog"
 local connection = require "phub.hub.connection"
 local core = require "phub.core"
 local future = require "phub.future"
+local in_use = require "phub.app.in_use"
 local json = require "phub.json"
 local query = require "phub.find.query"
 local sql = require "phub.find.sql"
@@ -55,7 +55,7 @@ end
 ---@param plan phub.find.plan
 local function is_report(plan)
   if plan.is_count or plan.below_version then return true end
-  for _, def in ipairs(catalog.types()) do
+  for _, def in ipairs(in_use.list_actor_types()) do
     for _, index in ipairs(def.name == plan.type and def.index or {}) do
       if is_served_by(plan, index) then return false end
     end

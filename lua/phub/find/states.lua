@@ -1,14 +1,16 @@
 -- Makes rows of whole states, as this node's code would see them. Wakes no actor, and stores nothing.
-local catalog = require "phub.find.catalog"
+local actor_names = require "phub.internal.actor_names"
 local core = require "phub.app.core"
 local fields = require "phub.find.fields"
 local hub_states = require "phub.hub.states"
+local in_use = require "phub.app.in_use"
 local order = require "phub.find.order"
 local program = require "phub.internal.program"
 local task = require "phub.find.task"
 
 local states = {}
 
+local HUB = actor_names.HUB
 local UNUSABLE = "migrate_state fails for some states of %s, so finds judge those as they are stored: run phub check"
 
 --- A state that the code cannot use is judged as it is stored, so that one such actor takes no list down.
@@ -17,7 +19,7 @@ local UNUSABLE = "migrate_state fails for some states of %s, so finds judge thos
 ---@param packed string
 ---@return any
 local function decode(def, name, packed)
-  local state, err = catalog.decode(def, name, packed)
+  local state, err = in_use.decode_actor(def, name, packed)
   if not err then return state end
   if err.code == "bad_state" then program.advise(def.place, UNUSABLE, def.name) end
   return (select(2, core.state_value(packed)))
@@ -63,8 +65,8 @@ end
 ---@return phub.find.row[]?, phub.error?
 local function read(def, plan, ids, deadline)
   local rows, is_read = {}, {}
-  if core.find_database(catalog.HUB) then
-    local found, err = require "phub.find.postgres".states(catalog.HUB, ids, deadline)
+  if core.find_database(HUB) then
+    local found, err = require "phub.find.postgres".states(HUB, ids, deadline)
     if not found then return nil, err end
     local pace = task.pacer()
     for id, packed in core.unordered_next, found do
@@ -78,7 +80,7 @@ local function read(def, plan, ids, deadline)
   while ids[1] do
     local entries = {}
     local function take(part) table.move(part, 1, #part, #entries + 1, entries) end
-    local ok, problem = hub_states.read(catalog.HUB, ids, task.left(deadline), take, "bare")
+    local ok, problem = hub_states.read(HUB, ids, task.left(deadline), take, "bare")
     if not ok then return nil, problem end
     for _, entry in ipairs(entries) do
       local err, name = entry.err, entry.id:sub(#def.name + 2)
@@ -88,7 +90,7 @@ local function read(def, plan, ids, deadline)
     end
     ids = unread(ids, is_read)
   end
-  if core.once_is_stopping(catalog.HUB) then return nil, core.error("not_alive", "the hub of actors is stopping") end
+  if core.once_is_stopping(HUB) then return nil, core.error("not_alive", "the hub of actors is stopping") end
   return rows
 end
 

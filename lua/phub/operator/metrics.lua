@@ -1,6 +1,7 @@
 -- What the actors of this node do, in numbers, for the metrics and the console.
-local catalog = require "phub.find.catalog"
+local actor_names = require "phub.internal.actor_names"
 local histograms = require "phub.inspect.histograms"
+local in_use = require "phub.app.in_use"
 local sorted_keys = require "phub.internal.sorted_keys"
 local stuck = require "phub.operator.stuck"
 local tasks = require "phub.operator.tasks"
@@ -46,13 +47,13 @@ end
 ---@return table<string, phub.inspect.actor_type>
 local function count_by_type()
   local types = {}
-  for _, def in ipairs(catalog.types()) do types[def.name] = { suspended = 0, tasks = 0 } end
+  for _, def in ipairs(in_use.list_actor_types()) do types[def.name] = { suspended = 0, tasks = 0 } end
   local function add(id, field)
     local counts = types[id:match "^[^:]*"]
     if counts then counts[field] = counts[field] + 1 end
   end
   for _, child in ipairs(stuck.children()) do
-    if child.suspended and child.hub == catalog.HUB then add(child.id, "suspended") end
+    if child.suspended and child.hub == actor_names.HUB then add(child.id, "suspended") end
   end
   for _, task in ipairs(tasks.of_this_node()) do add(task.owner, "tasks") end
   return types

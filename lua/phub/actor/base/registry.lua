@@ -1,8 +1,8 @@
 -- The actor types that this node has declared, and the ids of their actors.
 local actor_names = require "phub.internal.actor_names"
-local catalog = require "phub.find.catalog"
+local in_use = require "phub.app.in_use"
 
-local registry = { HUB = catalog.HUB, MAX_NAME = actor_names.MAX_BYTES }
+local registry = { HUB = actor_names.HUB, MAX_NAME = actor_names.MAX_BYTES }
 
 ---@class phub.actor.definition : phub.actor.options
 ---@field name string
@@ -31,6 +31,7 @@ local registry = { HUB = catalog.HUB, MAX_NAME = actor_names.MAX_BYTES }
 
 ---@type table<string, phub.actor.definition>
 local declared = {}
+in_use.actor_types = declared
 
 ---@param def phub.actor.definition
 function registry.add(def) declared[def.name] = def end
@@ -38,17 +39,9 @@ function registry.add(def) declared[def.name] = def end
 ---@param name any
 ---@return phub.actor.definition?
 function registry.get(name) return declared[name] end
-catalog.get = registry.get
 
 --- All types, sorted by name.
----@return phub.actor.definition[]
-function registry.all()
-  local list = {}
-  for _, def in next, declared do list[#list + 1] = def end
-  table.sort(list, function(a, b) return a.name < b.name end)
-  return list
-end
-catalog.types = registry.all
+registry.all = in_use.list_actor_types
 
 ---@param def phub.actor.definition
 ---@param name string|integer

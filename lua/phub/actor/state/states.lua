@@ -1,8 +1,8 @@
 -- Reads the committed states of actors.
-local catalog = require "phub.find.catalog"
 local core = require "phub.app.core"
 local defaults = require "phub.actor.state.defaults"
 local hub_states = require "phub.hub.states"
+local in_use = require "phub.app.in_use"
 local migration = require "phub.actor.state.migration"
 local notices = require "phub.actor.state.notices"
 local registry = require "phub.actor.base.registry"
@@ -73,7 +73,7 @@ function states.decode(def, name, packed, cancelled)
   if ok then return state end
   return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(version, core.text(state)))
 end
-catalog.decode = states.decode
+in_use.decode_actor = states.decode
 
 --- The actor's committed state: `fetch`, and then `decode`.
 ---@param def phub.actor.definition

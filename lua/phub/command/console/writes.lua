@@ -1,5 +1,5 @@
 -- The console's requests that need --write.
-local catalog = require "phub.find.catalog"
+local actor_names = require "phub.internal.actor_names"
 local core = require "phub.core"
 local json = require "phub.inspect.json"
 local schema = require "phub.internal.schema"
@@ -51,7 +51,7 @@ writes.set_state = { fields = { id = NAME, text = TEXT, revision = NAME }, run =
   local packed, err = core.state_pack(state)
   if not packed then return nil, err end
   local change = { packed = packed, revision = given.revision }
-  return node:ask({ "set_state", catalog.HUB, given.id, change, WRITE_MS }, WRITE_MS + ANSWER_MS)
+  return node:ask({ "set_state", actor_names.HUB, given.id, change, WRITE_MS }, WRITE_MS + ANSWER_MS)
 end }
 
 local function is_cause(key) return key ~= false and NAME(key) or nil end

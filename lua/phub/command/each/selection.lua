@@ -1,6 +1,6 @@
 -- Lists the actors on which `phub each` is to act, and refuses if its conditions miss some. Wakes no actor.
+local actor_names = require "phub.internal.actor_names"
 local bulk = require "phub.command.base.bulk"
-local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local find_pages = require "phub.find.pages"
 local misses = require "phub.command.base.misses"
@@ -94,7 +94,7 @@ end
 local function list_children(session, is_wanted, sink)
   local part, seen, report = 0, 0, bulk.progress()
   while part do
-    local page, err = ask(session, { "state_ids", catalog.HUB, part })
+    local page, err = ask(session, { "state_ids", actor_names.HUB, part })
     if not page then return nil, err end
     local items = {}
     for _, id in ipairs(page.ids) do
