@@ -4,8 +4,8 @@
  * whoever holds the loop runs it. So a request is answered while Lua stands still, unless only Lua
  * knows the answer: then it waits for ph_http_reply, for PH_HTTP_WAIT_MS at most.
  *
- * The library is loaded with the first server. It brings GnuTLS with it, and linked to it every
- * program with phub would take 10 ms more to start, and 2 MiB more memory. */
+ * It is that library because parsers such as llhttp leave connections, timeouts and authentication
+ * to the application, and most other servers bring their own event loop or threads. */
 #ifndef PH_NET_TCP_HTTP_H
 #define PH_NET_TCP_HTTP_H
 

@@ -1,5 +1,9 @@
 /* The files of a storage: an SQLite database with the records of a hub, and a file that is locked.
- * doc/dev/storage_format.md has the format, and doc/dev/architecture.md says why it is SQLite.
+ * doc/dev/storage_format.md has the format.
+ *
+ * It is SQLite because that detects damage, writes batches about as fast as LMDB, is installed on
+ * most systems, and has a tool that can back up a running node. LMDB detects no damage, and a
+ * corrupt page can crash the process. RocksDB is eight times as large, and needs C++.
  *
  * SQLite makes each write whole or undoes it. It does not notice all damage, and takes a damaged
  * log for one that ends there. So each record has a checksum, the database has the sum of these and

@@ -2,7 +2,10 @@
  * makes two system calls for each page, which cost more than the rest of a small commit.
  *
  * Only the writes of lph_buffered_commit are buffered. They reach the file before the log is
- * synced, and so before any other connection can know of them. That needs `synchronous = FULL`. */
+ * synced, and so before any other connection can know of them. That needs `synchronous = FULL`.
+ *
+ * A redo log in front of SQLite would save more bytes. But it would be a second file that has to
+ * survive a power cut, and that lookups and backups have to read. */
 #ifndef LPH_LOG_BUFFER_H
 #define LPH_LOG_BUFFER_H
 

@@ -1,4 +1,5 @@
-/* Preemption, the part that knows Lua.
+/* Preemption, the part that knows Lua. A permanent debug hook would slow down all Lua code, so the
+ * standby thread sends a signal instead when a time slice is over (core/net/tcp/preempt.c).
  *
  * Levels. Each coroutine that runs by phub's doing (lph_resume, coroutine.resume and wrap, a close)
  * has a record on the C stack; ctx->level is the innermost. `base` is the level of the task that a

@@ -1,4 +1,10 @@
-/* The permitted transitions of a task, and who may resume its coroutine in each state. */
+/* The permitted transitions of a task, and who may resume its coroutine in each state. A task is a
+ * coroutine that phub runs, or that waits in phub. context/context.h explains the states.
+ *
+ * A resume by the program that the state does not permit gets phub.future.waiting, and may change
+ * the state (process/user_wait.c). A resume that takes a PREEMPTED coroutine of the program from
+ * the event loop releases its task. A coroutine whose caller waits with it has no task of its own
+ * (suspended.h). */
 #include "preempt/task_state.h"
 
 #define TO(name)   (1u << LPH_##name)
