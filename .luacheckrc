@@ -12,6 +12,7 @@ files[".luacheckrc"] = { std = "luacheckrc" }
 files["lua/phub"] = { globals = { "coroutine.resume", "coroutine.wrap", "coroutine.close" } }
 -- these belong to the simulation in simulated nodes
 files["lua/phub/testing"] = { globals = { "os.time", "os.date", "os.clock", "os.exit", "math.randomseed" } }
+files["lua/phub/app/testing"] = files["lua/phub/testing"]
 files["examples/prosody"] = { read_globals = { "module", "prosody" } }
 files["lua/phub_client.lua"] = { std = "min" }
 files["examples/clients"] = { std = "min" }

@@ -73,8 +73,8 @@ HAS_APP := $(wildcard lua/src/app)
 BIND_SRC := $(filter-out lua/src/test/%,$(BIND_ALL))
 LUA_FILES := $(sort $(shell find lua/phub -name '*.lua' 2>/dev/null))
 PAGE_FILES := $(wildcard lua/phub/command/console/page/* lua/phub/app/command/console/page/*)
-TEMPLATE_FILES := $(wildcard lua/phub/command/new/*.in)
-CLIENT_FILES := $(addprefix lua/phub/gateway/client/,client.js client.d.ts package.json)
+TEMPLATE_FILES := $(wildcard lua/phub/app/command/new/*.in)
+CLIENT_FILES := $(addprefix lua/phub/app/gateway/client/,client.js client.d.ts package.json)
 
 obj = $(patsubst %.c,$(B)/obj/%.o,$(1))
 BIND_OBJ := $(call obj,$(BIND_SRC))
@@ -222,12 +222,19 @@ BINDIR ?= $(PREFIX)/bin
 advise_path = test -n '$(DESTDIR)' || [[ $$($(LUA) -E -e 'print(package.$(1))') == *'$(3)'* ]] || \
   echo "for Lua to find phub there: export $(or $(call versioned,$(2)),$(2))='$(3)$(4);;'"
 
-# A file X.lua of an earlier release would hide X/init.lua.
+# The folders of phub in this release, and where earlier ones had those of `app`.
+LUA_FOLDERS := $(sort $(notdir $(patsubst %/,%,$(filter %/,$(wildcard lua/phub/*/ lua/phub/app/*/)))))
+
+# A file X.lua of an earlier release would hide X/init.lua. Its other files in LUA_FOLDERS go too.
 install: all
 	@for f in $(patsubst lua/phub/%/init.lua,phub/%.lua,$(filter lua/phub/%/init.lua,$(LUA_FILES))); do \
 	  rm -f '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%) $(PAGE_FILES:lua/%=%) $(TEMPLATE_FILES:lua/%=%); do \
 	  install -D -m 644 "lua/$$f" '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
+	@for d in $(LUA_FOLDERS); do test ! -d '$(DESTDIR)$(LUADIR)'/phub/$$d || { \
+	  (cd '$(DESTDIR)$(LUADIR)' && find phub/$$d -type f) | while IFS= read -r f; do \
+	    test -e "lua/$$f" || rm '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done && \
+	  find '$(DESTDIR)$(LUADIR)'/phub/$$d -type d -empty -delete; } || exit 1; done
 	@install -D -m 755 $(B)/phub/core.so '$(DESTDIR)$(LIBDIR)/phub/core.so'
 	@$(call write_command,$(DESTDIR)$(BINDIR))
 # LuaRocks moves the files afterwards, and says where they are.

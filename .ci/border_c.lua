@@ -1,18 +1,7 @@
 -- The border between hubs and the application layer in C, which layers.lua and lua_layers.lua check.
 local border = {}
 
--- The application layer's part of lua/src. A name stands for a folder, or for a .c file and its header.
-local BINDING = {
-  "app", "find", "gateway", "hubs/key_queue", "hubs/once", "hubs/records", "hubs/segments", "io/ca_bundle", "io/curl",
-  "io/http_text", "io/link_local", "io/sql_connection", "process/pairs", "process/sort",
-}
-
-function border.is_application(path)
-  for _, name in ipairs(BINDING) do
-    if path:find("^lua/src/" .. name .. "[./]") then return true end
-  end
-  return false
-end
+function border.is_application(path) return path:find "^lua/src/app/" ~= nil end
 
 -- Code in core/ supports the application layer if it has one of these patterns outside comments.
 border.SUPPORT_PATTERNS = {

@@ -99,18 +99,7 @@ local function check_use(place, unit, part, module)
 end
 
 -- `name` is a file's path below lua/phub without ".lua", or a module's name in that form.
-local function is_application(name)
-  if name == "app/core" then return true end
-  for _, prefix in ipairs(border.APPLICATION) do
-    if name == prefix or name:sub(1, #prefix + 1) == prefix .. "/" then return true end
-  end
-  return false
-end
-
-local is_crossed = {} -- by "FILE MODULE", for each known crossing
-for file, modules in pairs(border.CROSSINGS) do
-  for module in modules:gmatch "%S+" do is_crossed[file .. " " .. module] = false end
-end
+local function is_application(name) return name:find "^app/" or border.FORWARDERS[name] end
 
 local function check_border(place, file, module)
   local used = module:match "^phub%.(.*)"
@@ -120,17 +109,7 @@ local function check_border(place, file, module)
   end
   if not used or not is_application((used:gsub("%.", "/"))) then return end
   if is_application(file) or border.ENTRY_POINTS[file] then return end
-  local crossing = file .. " " .. used
-  if is_crossed[crossing] == nil then
-    return problem("%s: %s uses %s, which belongs to the application layer", place, file, module)
-  end
-  is_crossed[crossing] = true
-end
-
-local function check_crossings_remain()
-  for crossing, is_found in pairs(is_crossed) do
-    if not is_found then problem("%s: this crossing is gone, so delete it from the list", crossing) end
-  end
+  problem("%s: %s uses %s, which belongs to the application layer", place, file, module)
 end
 
 -- Without comments. The kind of a punctuation mark is that mark.
@@ -215,6 +194,5 @@ for path in listing:lines() do
   files = files + 1
   check_file(path, path:sub(#root + 2))
 end
-if not arg[1] then check_crossings_remain() end
 print(("Lua layers: %d files, %d problems"):format(files, problems))
 os.exit(problems == 0 and files > 0)

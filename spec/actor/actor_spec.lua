@@ -4,10 +4,10 @@ local os_process = require "spec.support.os_process"
 local phub = require "phub"
 local actor = require "phub.actor"
 local actors = require "spec.support.actors"
-local calls = require "phub.actor.calls"
+local calls = require "phub.app.actor.calls"
 local folders = require "spec.support.folders"
-local registry = require "phub.actor.base.registry"
-local states = require "phub.actor.state.states"
+local registry = require "phub.app.actor.base.registry"
+local states = require "phub.app.actor.state.states"
 
 local Wallet, Puppet = actor "wallet", actor "puppet"
 local sleep = phub.process.sleep
@@ -210,7 +210,7 @@ describe("a timer", function()
   end)
 
   it("has a name that gives random arguments back", function()
-    local names = require "phub.actor.timers.timer_names"
+    local names = require "phub.app.actor.timers.timer_names"
     local SCALARS = { true, false, 0, -1, 0.1, -1e300, math.huge, -math.huge, math.mininteger, math.maxinteger,
       "", "nil", '"),{=}%41\0\n\255', "é" }
     local function value(depth)
@@ -275,7 +275,7 @@ describe("time and random numbers", function()
     local cluster <close> = testing.cluster { nodes = 1 }
     cluster[1]:run(function()
       local before = { os.time, os.date, math.random }
-      assert.is_nil(package.loaded["phub.actor"])
+      assert.is_nil(package.loaded["phub.app.actor"])
       require "phub.actor"
       assert.same(before, { os.time, os.date, math.random })
     end)
@@ -296,7 +296,7 @@ describe("time and random numbers", function()
   end)
 
   it("come from a generator that never changes", function()
-    local draw, source, seen = require "phub.actor.time_and_random".draw, { generator = 0 }, {}
+    local draw, source, seen = require "phub.app.actor.time_and_random".draw, { generator = 0 }, {}
     assert.equal(0xe220a8397b1dcdaf, draw(source, 0))
     assert.equal((0x6e789e6aa1b965f4 >> 11) / 2 ^ 53, draw(source))
     assert.equal(1 + 0x4f, draw(source, 100))

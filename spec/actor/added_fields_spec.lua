@@ -68,7 +68,9 @@ describe("a field that a deploy adds to state", function()
     local cluster <close> = testing.cluster { nodes = 3, actors = file_of(OLD) }
     cluster:deploy(file_of(DEFAULT), { nodes = { 1 } })
     cluster:deploy(file_of(ADDED), { nodes = { 3 } })
-    assert.equal(100, cluster[3]:run(function() return require "phub.actor.base.registry".get "wallet".state.limit end))
+    assert.equal(100, cluster[3]:run(function()
+      return require "phub.app.actor.base.registry".get "wallet".state.limit
+    end))
   end)
 
   it("is refused if it replaces a default, or if its type is declared after the start", function()

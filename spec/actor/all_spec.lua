@@ -62,7 +62,7 @@ local function start(work, options)
   local cluster = testing.cluster { nodes = options.nodes, rehearse = not broken, delays = { network = 1, sync = 2 },
     actors = { checked.program(APP), storage = options.storage }, http = function() return {} end, setup = function()
       once.preload(broken)
-      require "phub.trace.settings".getenv = function(name) return env[name] end
+      require "phub.app.trace.settings".getenv = function(name) return env[name] end
     end }
   local self = setmetatable({ cluster = cluster }, Scene)
   self:set("WORK", work)
@@ -98,7 +98,7 @@ end
 
 function Scene:status()
   return self.cluster[self:node_of "boss:b"]:run(function()
-    return require "phub.once".status(phub.get_pid("actors", "boss:b"))
+    return require "phub.app.once".status(phub.get_pid("actors", "boss:b"))
   end)
 end
 
@@ -281,7 +281,7 @@ describe("actor.all", function()
       Item(1, { cast = true }):ask("boss", "b")
       Item(1):peek()
     end, { nodes = 1 })
-    scene.cluster[1]:run(function() require "phub.once".observe_cycles(function(_, text) _G.TEXT = text end) end)
+    scene.cluster[1]:run(function() require "phub.app.once".observe_cycles(function(_, text) _G.TEXT = text end) end)
     scene:call "perform"
     assert.matches("call to item:1 also waits for earlier casts", scene.cluster[1]:run(function() return _G.TEXT end))
   end)

@@ -12,7 +12,7 @@ local SHARE = 10
 
 -- An actor whose name begins with "stuck" handles no `add` or `travel` until IS_OPEN is set.
 local APP = ([[
-require "phub.once.delivery.backlog".share.casts = %d
+require "phub.app.once.delivery.backlog".share.casts = %d
 local Box = actor("box", { state = { n = 0, ticks = 0, arrived = {} }, reads = { "get" },
   public = { send = "to: string, count: integer" }, allow = function() return true end })
 function Box:get() return self end
@@ -103,7 +103,7 @@ function Scene:outbox(name)
   for _, node in ipairs(self.cluster) do
     count = count + node:run(function()
       local pid = phub.get_pid("actors", "box:" .. name)
-      local status = pid and pid.node == phub.node.self() and require "phub.once".status(pid)
+      local status = pid and pid.node == phub.node.self() and require "phub.app.once".status(pid)
       return status and status.outbox or 0
     end)
   end

@@ -2,10 +2,10 @@
 local actor = require "phub.actor"
 local core = require "phub.core"
 local folders = require "spec.support.folders"
-local format = require "phub.rows.format"
+local format = require "phub.app.rows.format"
 local hub_states = require "phub.hub.states"
-local registry = require "phub.actor.base.registry"
-local states = require "phub.actor.state.states"
+local registry = require "phub.app.actor.base.registry"
+local states = require "phub.app.actor.state.states"
 local testing = require "phub.testing"
 
 local TIMERS, HOUR, SLEEP_MS = 200, 3600000, 60000

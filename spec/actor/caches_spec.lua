@@ -257,7 +257,7 @@ describe("the caches of a large actor", function()
           return (folders.read(path) .. folders.read(path .. "-wal")):find "is ticket" ~= nil
         end
         assert.is_true(has_reply())
-        holder:run(function() require "phub.operator.erased".forget = function() return true end end)
+        holder:run(function() require "phub.app.operator.erased".forget = function() return true end end)
         if miss == "is down" then holder:kill() end
         cluster[owner]:run(tickets.sell, "main", "erase", { method = "erase" })
         if miss == "is down" then holder:start() end

@@ -105,7 +105,7 @@ describe("a cancel", function()
       process.sleep(86400000)
     end }, function() return {} end)
     w.node:run(function()
-      local jobs, once = require "phub.actor.tasks.jobs", require "phub.once"
+      local jobs, once = require "phub.app.actor.tasks.jobs", require "phub.app.once"
       local start, cancel = jobs.start, once.cancel
       function jobs.start(id, job)
         start(id, job)
@@ -178,7 +178,7 @@ describe("a cancel", function()
     w:restart "kill"
     w:sleep(2000)
     assert.equal("ignored_cancel", problem().kind)
-    assert(w.node:run(function(id) return require "phub.operator.stuck".abandon("actors", id) end, problem().child))
+    assert(w.node:run(function(id) return require "phub.app.operator.stuck".abandon("actors", id) end, problem().child))
     w:sleep(30000)
     assert.same({ "" }, { w:tasks(), problem() })
   end)

@@ -154,7 +154,7 @@ describe("a cluster of actors, seed " .. SEED .. ",", function()
     local release = { size = 3 }
     local cluster <close> = start(3, release)
     local function read(name)
-      return require "phub.actor.state.states".read(require "phub.actor.base.registry".get "lamp", name, 5000)
+      return require "phub.app.actor.state.states".read(require "phub.app.actor.base.registry".get "lamp", name, 5000)
     end
     local function deploy(node, options)
       function release.declare() actor("lamp", options).where = function() return phub.node.self() end end

@@ -8,7 +8,7 @@ local folders = require "spec.support.folders"
 local generated = require "spec.support.generated_methods"
 local process = require "phub.process"
 local testing = require "phub.testing"
-local transport = "phub.http.transport"
+local transport = "phub.app.http.transport"
 
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 6
 
@@ -31,8 +31,10 @@ local function setup(source, folder)
       return table.unpack(results, 1, results.n)
     end
   end
-  after(require "phub.once.effects.actions", "commit_journal", function(instance) return instance.id:match "%d+" end)
-  after(require "phub.once.delivery.outbox", "add_call", function(instance) return instance.id:match "%d+" end)
+  after(require "phub.app.once.effects.actions", "commit_journal", function(instance)
+    return instance.id:match "%d+"
+  end)
+  after(require "phub.app.once.delivery.outbox", "add_call", function(instance) return instance.id:match "%d+" end)
   after(require(transport), "send", function(request) return request.url:match "%d+$" end)
   assert(load(source, "=generated"))(node.point)
   actor.start { storage = folder }

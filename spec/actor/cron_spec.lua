@@ -1,5 +1,5 @@
 -- Cron expressions, and their due times in time zones.
-local cron = require "phub.cron"
+local cron = require "phub.app.cron"
 
 -- The ms since 1970 of a time in UTC, as in "2026-03-29 01:00".
 local function utc(text)

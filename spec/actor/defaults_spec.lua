@@ -21,10 +21,10 @@ local NEW = 'state = { n = 1, plan = "trial" }, defaults = { tags = {}, plan = "
 local FILLED = { n = 1, tags = {}, plan = "free", is_vip = false }
 
 local function count_stored(wanted)
-  local query = require "phub.find.query"
+  local query = require "phub.app.find.query"
   local plan = query.counting((assert(query.plan("user", { where = { plan = wanted } }))))
   plan.is_stored = true
-  return (assert(require "phub.find".execute(plan, 1000)))
+  return (assert(require "phub.app.find".execute(plan, 1000)))
 end
 
 describe("the defaults of a type", function()

@@ -1,7 +1,7 @@
 -- The list and the file of `phub each` with many actors.
 local folders = require "spec.support.folders"
-local jobs = require "phub.command.each.job"
-local lists = require "phub.command.each.list"
+local jobs = require "phub.app.command.each.job"
+local lists = require "phub.app.command.each.list"
 local phub = require "phub"
 
 local PAGES, PAGE = 20, 1000

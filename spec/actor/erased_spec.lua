@@ -29,7 +29,7 @@ local function serve(storage)
   function Customer:begin(task) self.task = actor.task(task, self.address) end
   function Customer:cancel() return actor.cancel_task(self.task) end
   function Customer:last_task() return self.task end
-  function Customer.count_ending() return #require "phub.actor.state.records".saved_keys "ending" end
+  function Customer.count_ending() return #require "phub.app.actor.state.records".saved_keys "ending" end
   function Customer.tasks.wait() phub.process.sleep(3600000) end
   function Customer.tasks.persist()
     while true do pcall(phub.process.sleep, 3600000) end
@@ -61,13 +61,13 @@ end
 -- Leaves a task as the loss of its owner's last writes does: neither listed nor cancelled.
 local function begin_unlisted(task)
   call(nil, "begin", task)
-  local message = { require "phub.actor.tasks.owner".ENDED, n = 1, task = call(nil, "last_task") }
+  local message = { require "phub.app.actor.tasks.owner".ENDED, n = 1, task = call(nil, "last_task") }
   _G.assert(core.hub_call("actors", "customer:ann", message))
 end
 
 local function move_often(count)
   local calls = {}
-  for i = 1, count do calls[i] = require "phub.find.task".spawn(call, MARK .. i, "move", MARK) end
+  for i = 1, count do calls[i] = require "phub.app.find.task".spawn(call, MARK .. i, "move", MARK) end
   _G.assert(phub.future.all(calls))
 end
 
@@ -340,7 +340,7 @@ for kind, new_storage in pairs(STORAGES) do
     for form, least_keys in pairs { sealed = 4, unsealed = 100000 } do
       it(("of %s keys is completed by the next instance after a crash"):format(form), function()
         for _, each in ipairs(cluster) do
-          each:run(function() require "phub.once.delivery.segments".least_keys = least_keys end)
+          each:run(function() require "phub.app.once.delivery.segments".least_keys = least_keys end)
         end
         node:run(move_often, 1600)
         local number = node:run(call, nil, "locate")

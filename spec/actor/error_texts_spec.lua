@@ -8,8 +8,8 @@ local BODY = [[
   send(select(2, json.encode { ["open sesame"] = print }).message)
   send(select(2, pcall(Job, "j", { timeout = "sesame" })))
   send(select(2, pcall(require "phub.crypto".random, "sesame")))
-  send(select(2, require "phub.cron".new("sesame * * * *", "UTC")))
-  send(select(2, require "phub.cron".new("@daily", "Open/sesame")))
+  send(select(2, require "phub.app.cron".new("sesame * * * *", "UTC")))
+  send(select(2, require "phub.app.cron".new("@daily", "Open/sesame")))
   sleep(10 * MINUTE)
   send "end"
 ]]
@@ -18,7 +18,7 @@ local BODY = [[
 local AS_0_9 = [[
   require "phub.core".show_values()
   require "phub.core".set_error_quoting(nil)
-  require "phub.once.replay.rules".of = function() return 9 end
+  require "phub.app.once.replay.rules".of = function() return 9 end
 ]]
 local DEV = 'require "phub.core".show_values()'
 local BESIDE_0_9 = 'require "phub.internal.release".expects_members_before = function() return true end'

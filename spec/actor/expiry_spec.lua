@@ -1,8 +1,8 @@
 -- Calls with a time to live, as the gateway makes them.
 local actor = require "phub.actor"
-local calls = require "phub.actor.calls"
+local calls = require "phub.app.actor.calls"
 local phub = require "phub"
-local registry = require "phub.actor.base.registry"
+local registry = require "phub.app.actor.base.registry"
 local testing = require "phub.testing"
 
 local function start()

@@ -7,7 +7,7 @@ local testing = require "phub.testing"
 local MINUTE = 60000
 
 local function declare()
-  local format, room = require "phub.rows.format", require "phub.actor.timers.room"
+  local format, room = require "phub.app.rows.format", require "phub.app.actor.timers.room"
   local Box = actor("box", { state = { booked = {} },
     rows = { plain = {}, chat = { keep = 5 }, archive = { keep = 20 } } })
   format.MAX_ROWS, format.MAX_BYTES = 20, 10000

@@ -109,7 +109,7 @@ describe("the history of an actor", function()
 
   it("takes no room from rows, and goes on when they are full", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
-    cluster[1]:run(function() require "phub.rows.format".MAX_ROWS = 3 end)
+    cluster[1]:run(function() require "phub.app.rows.format".MAX_ROWS = 3 end)
     for _ = 1, 3 do assert.is_true(call(cluster[1], "account:a", "note", "text")) end
     assert.equal("too_large", select(2, call(cluster[1], "account:a", "note", "text")).reason)
     assert.equal(1, call(cluster[1], "account:a", "add", 1))
@@ -119,7 +119,7 @@ describe("the history of an actor", function()
   it("keeps the last entries, follows a change of the option, and ends with the actor", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     local function add(keep, count)
-      cluster[1]:run(function() require "phub.actor.base.registry".get "account".history = keep end)
+      cluster[1]:run(function() require "phub.app.actor.base.registry".get "account".history = keep end)
       cluster:sleep(5000) -- as after a deploy, the actor has a new instance
       for _ = 1, count do call(cluster[1], "account:a", "add", 1) end
       return column(cluster:history "account:a", "number")
@@ -158,9 +158,9 @@ describe("the history of an actor", function()
     assert.same({ "refused", "too_many", 68, { old = 1, new = 100 } },
       { entry.outcome, entry.reason, entry.omitted, entry.changes.size })
     cluster[1]:run(function()
-      local def = require "phub.actor.base.registry".get "map"
+      local def = require "phub.app.actor.base.registry".get "map"
       def.state_version, def.migrate_state = 2, function(saved) saved.is_migrated = true end
-      local module = require "phub.actor.server".module(def)
+      local module = require "phub.app.actor.server".module(def)
       require "phub.actor.types".map = function() return phub.gen_server.start_link(module) end
     end)
     cluster:sleep(5000)

@@ -1,5 +1,5 @@
 local core = require "phub.app.core"
-local exchange = require "phub.http.exchange"
+local exchange = require "phub.app.http.exchange"
 local phub = require "phub"
 
 describe("a transfer that times out", function()

@@ -4,7 +4,7 @@ local certificates = require "spec.support.certificates"
 local folders = require "spec.support.folders"
 local http = require "phub.http"
 local os_process = require "spec.support.os_process"
-local retry_after = require "phub.http.retry_after"
+local retry_after = require "phub.app.http.retry_after"
 local testing = require "phub.testing"
 local process = phub.process
 

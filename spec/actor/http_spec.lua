@@ -211,7 +211,7 @@ describe("a node without actors or HTTP", function()
       assert(require "phub.inspect.answers".answer { "status" } and phub.metrics())
       local loaded = ""
       for name in pairs(package.loaded) do loaded = loaded .. " " .. name end
-      print((loaded:match "phub%.actor%S*")) ]]
+      print((loaded:match "phub%.app%.actor%S*")) ]]
     p:wait()
     assert.equal("nil\n", p.out, p.errors)
   end)

@@ -47,7 +47,7 @@ describe("a request in a method", function()
     local journal = cluster[1]:run(function()
       actor "fetcher" "f":fail_after_login()
       process.sleep(5000)
-      return require "phub.operator.stuck".status(phub.get_pid("actors", "fetcher:f")).suspended.journal
+      return require "phub.app.operator.stuck".status(phub.get_pid("actors", "fetcher:f")).suspended.journal
     end)
     assert.same({ "fail_after_login()", '1. the step "GET bank.test": status 200' }, journal)
     assert.equal(1, count)

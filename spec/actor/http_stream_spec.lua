@@ -135,8 +135,8 @@ describe("on_line", function()
   end)
 
   it("serves many streams in step, and an interruption closes any of them", function()
-    local attempts, options = require "phub.http.attempts", require "phub.http.options"
-    local streams = require "phub.http.stream"
+    local attempts, options = require "phub.app.http.attempts", require "phub.app.http.options"
+    local streams = require "phub.app.http.stream"
     local counts, interruptions, closed, ended = {}, {}, 0, 0
     local url = serve(function(client, path)
       client:send(HEAD)

@@ -4,7 +4,7 @@ local core = require "phub.core"
 local json = require "phub.json"
 local seed = require "spec.support.seed"
 local testing = require "phub.testing"
-local values = require "phub.once.base.values"
+local values = require "phub.app.once.base.values"
 
 local APP = [[
 local actor = require "phub.actor"

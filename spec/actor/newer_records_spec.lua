@@ -27,7 +27,7 @@ end
 
 local function ask(task, question)
   return task.cluster[1]:run(function()
-    return require "phub.once".answer(question, "actors", require "spec.support.hidden_actors".ids()[1], "an id")
+    return require "phub.app.once".answer(question, "actors", require "spec.support.hidden_actors".ids()[1], "an id")
   end)
 end
 
@@ -53,7 +53,7 @@ describe("a task is suspended until it can read", function()
       assert.equal("a@0", task:effects_at(4.2))
       assert.matches("is suspended: its .*unknown version.*Run the newer release", task:complaint())
       assert.equal(1, select(2, task.cluster:log():gsub(" error: ", "")))
-      assert.is_true(task.cluster[1]:run(function() return require "phub.once".stuck()[1].suspended end))
+      assert.is_true(task.cluster[1]:run(function() return require "phub.app.once".stuck()[1].suspended end))
       assert.is_true(ask(task, "needs"))
       local stored = change_record(task, case[1], function() return former end)
       assert.equal("a@0 b@4", task:effects_at(5))

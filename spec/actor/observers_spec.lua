@@ -5,7 +5,7 @@ local function start()
   local cluster = testing.cluster { nodes = 1, actors = "spec/support/observed.lua" }
   cluster[1]:run(function()
     _G.seen = {}
-    require "phub.actor.observe.observers".add {
+    require "phub.app.actor.observe.observers".add {
       began = function(call) call.has_begun = true end,
       ended = function(call)
         if call.is_hidden or not call.has_begun then return end
@@ -54,7 +54,9 @@ describe("an observer of actors", function()
       end
       for _, how in ipairs { "ok", "ok", "return", "raise", "fail" } do puppet:try(how) end
       for name in ("one two"):gmatch "%a+" do require "phub".call("actors", "puppet:p", { name, n = 1 }) end
-      for _, method in ipairs(require "phub.operator.metrics".methods) do counts[method.method] = method.outcomes end
+      for _, method in ipairs(require "phub.app.operator.metrics".methods) do
+        counts[method.method] = method.outcomes
+      end
       return counts
     end)
     assert.same({ ok = 2, refused = 3, failed = 1, suspended = 0 }, counts.try)

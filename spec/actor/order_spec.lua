@@ -182,7 +182,7 @@ describe("keys that are tables", function()
     it("keep " .. name .. " in a replay", function()
       local s <close> = stage.new { script = function(self)
         keys_of(pairs { [{ id = 1 }] = 1, [{ id = 2 }] = 2 })
-        local notes = require "phub.once".run().message.notes
+        local notes = require "phub.app.once".run().message.notes
         self.order = notes.key_order
         if not has_note then notes.key_order = nil end
         actor.step("wait", function() require "phub.process".sleep(5000) end)
@@ -233,7 +233,7 @@ describe("a method whose journal has the version of 0.3.0", function()
         (pcall(actor.cancel, "note", json.null)) }
     end }
     assert.same({ { 0, 1 }, "[0.1,0.30000000000000004,{}]", true }, s:call("p", "script"))
-    s.node:run(function() require "phub.once.replay.journal".version = function() return 2 end end)
+    s.node:run(function() require "phub.app.once.replay.journal".version = function() return 2 end end)
     assert.same({ { 1, 0 }, "[0.10000000000000001,0.30000000000000004,[]]", false }, s:call("p", "script"))
   end)
 
@@ -241,11 +241,11 @@ describe("a method whose journal has the version of 0.3.0", function()
     local s <close> = stage.new { script = function()
       local emptied = json.decode '{"a": 1}'
       emptied.a = nil
-      local values = require "phub.once.base.values"
+      local values = require "phub.app.once.base.values"
       return values.pack({ emptied }, "message") == values.pack({ {} }, "message")
     end }
     assert.is_false(s:call("p", "script"))
-    s.node:run(function() require "phub.once.replay.journal".version = function() return 2 end end)
+    s.node:run(function() require "phub.app.once.replay.journal".version = function() return 2 end end)
     assert.is_true(s:call("p", "script"))
   end)
 end)

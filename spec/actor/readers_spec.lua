@@ -290,7 +290,7 @@ describe("a reader", function()
   it("fails at once if phub's own code raises, as it does for damaged records", function()
     local c <close> = shelf {}
     call(c[1], "shelf:a", "fill")
-    c[1]:run(function() require "phub.actor.state.states".decode = function() error "the record is damaged" end end)
+    c[1]:run(function() require "phub.app.actor.state.states".decode = function() error "the record is damaged" end end)
     for _, id in ipairs { "shelf:a", "sign:absent" } do
       local _, err = call(c[1], id, "order")
       assert.equal("exit", err.code)

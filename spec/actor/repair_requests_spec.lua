@@ -30,7 +30,7 @@ end
 local function ask(...) return require "phub.peer.ask".answer { ... } end
 
 local function image_of(state, user)
-  local core, image = require "phub.core", require "phub.actor.image"
+  local core, image = require "phub.core", require "phub.app.actor.image"
   local bytes = image.part(image.STATE, "", core.state_pack(state))
   if not user then return bytes end
   return bytes .. image.part(image.RECORD, "w\0\5userss" .. user, core.state_pack { gateways = 1, has_joined = true })
@@ -102,7 +102,7 @@ describe("a repair", function()
 
   it("does not fire a timer that has become overdue since the command has listed it", function()
     local piece = node:run(image_of, { n = 10 }) .. node:run(function()
-      local core, image = require "phub.core", require "phub.actor.image"
+      local core, image = require "phub.core", require "phub.app.actor.image"
       return image.part(image.TIMER, "add()", core.state_pack { 1000, 0, core.wall() + 1000 })
     end)
     cluster:sleep(2000)
@@ -118,7 +118,7 @@ describe("a repair", function()
 
     local function restore(id, name, record, request)
       local timer = node:run(function(...)
-        local image = require "phub.actor.image"
+        local image = require "phub.app.actor.image"
         return image.part(image.TIMER, ..., require "phub.core".state_pack((select(2, ...))))
       end, name, record)
       local piece = node:run(image_of, { n = 10 }) .. timer
@@ -189,7 +189,7 @@ describe("a repair", function()
       phub.process.monitor(phub.get_pid("actors", "box:a"))
       assert(phub.process.receive(5000))
       for _ = 1, 20 do
-        seen[#require "phub.operator.stuck".children()] = true
+        seen[#require "phub.app.operator.stuck".children()] = true
         phub.process.sleep(0)
       end
       return seen

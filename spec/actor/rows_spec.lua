@@ -2,7 +2,7 @@
 local actor = require "phub.actor"
 local core = require "phub.core"
 local folders = require "spec.support.folders"
-local indexes = require "phub.rows.index"
+local indexes = require "phub.app.rows.index"
 local phub = require "phub"
 local testing = require "phub.testing"
 

@@ -140,7 +140,7 @@ describe("a ruined actor", function()
   -- As `phub restore --only` does without --replace, from a backup in which the book is empty.
   local function restore(world)
     assert.equal("done", world.cluster[1]:run(function()
-      local image, repair = require "phub.actor.image", require "phub.actor.repair"
+      local image, repair = require "phub.app.actor.image", require "phub.app.actor.repair"
       local piece = image.part(image.STATE, "", core.state_pack { n = 0, notes = "" })
       repair.answer("restore", "even:6", { op = "stage", upload = 1, piece = piece }, 5000)
       return (repair.answer("restore", "even:6", { op = "restore", upload = 1, pieces = 1, mark = 1 }, 5000))

@@ -112,7 +112,9 @@ describe("actor.every", function()
         end }
         local function abandon()
           cluster:sleep(2 * MINUTE)
-          return cluster[1]:run(function() return require "phub.operator.stuck".abandon("actors", "job:j") ~= nil end)
+          return cluster[1]:run(function()
+            return require "phub.app.operator.stuck".abandon("actors", "job:j") ~= nil
+          end)
         end
         assert(call(cluster, "set", when, "removed"))
         skip_to(cluster, MARCH_29 + DAY)

@@ -5,7 +5,7 @@ local folders = require "spec.support.folders"
 local gateway = require "phub.gateway"
 local json = require "phub.json"
 local process = require "phub.process"
-local senders = require "phub.actor.observe.senders"
+local senders = require "phub.app.actor.observe.senders"
 local testing = require "phub.testing"
 
 local function sender()
@@ -71,7 +71,7 @@ describe("the sender of a message", function()
     local cluster <close> = start()
     cluster[1]:run(function()
       actor "log" "l":note()
-      require "phub.actor.command".call { id = "log:l", method = "note", values = {}, options = {} }
+      require "phub.app.actor.command".call { id = "log:l", method = "note", values = {}, options = {} }
       actor "log" "l":note()
       local boss = actor "boss" "b"
       for _, method in ipairs { "call", "cast", "step", "start" } do
@@ -88,7 +88,7 @@ describe("the sender of a message", function()
     local cluster <close> = start()
     cluster[1]:run(function()
       local options = { key = "k", timeout = 1000 }
-      require "phub.actor.command".call { id = "log:l", method = "slow_note", values = {}, options = options }
+      require "phub.app.actor.command".call { id = "log:l", method = "slow_note", values = {}, options = options }
     end)
     cluster[1]:kill()
     cluster[1]:start()
@@ -98,7 +98,7 @@ describe("the sender of a message", function()
   it("is no part of what a key stands for", function()
     local cluster <close> = start()
     assert.is_true(cluster[1]:run(function()
-      require "phub.actor.command".call { id = "log:l", method = "note", values = {}, options = { key = "k" } }
+      require "phub.app.actor.command".call { id = "log:l", method = "note", values = {}, options = { key = "k" } }
       return actor "log"("l", { key = "k" }):note()
     end))
     assert.same({ "command" }, lines(cluster))

@@ -215,7 +215,7 @@ describe("a task's answer of actor.changed", function()
 
   it("holds after many names with a round, which do not make the calls grow", function()
     local COUNT = [[ function Job.count()
-      send(#require "phub.core".once_pack(require "phub.once".run().message.origin, "origin") < 3000)
+      send(#require "phub.core".once_pack(require "phub.app.once".run().message.origin, "origin") < 3000)
       send(actor.changed "x1000") end]]
     local REST = "sleep(2 * MINUTE) job:ship() job:count()"
     local task <close> = begin('send "charge" ' .. REST, { members = members "" })

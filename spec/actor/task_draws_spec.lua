@@ -121,7 +121,7 @@ describe("a deploy", function()
   end)
 
   it("is not checked against the entries of earlier releases", function()
-    local OLD_ENTRIES = 'require "phub.once.replay.draws".conclude = function() return true end'
+    local OLD_ENTRIES = 'require "phub.app.once.replay.draws".conclude = function() return true end'
     local task <close> = begin(DRAW .. USE, { members = OLD_ENTRIES })
     task:deploy(1, DRAW .. "math.random(2)" .. USE)
     assert_kept(task)

@@ -34,7 +34,7 @@ end
 -- The ids of the jobs that are suspended on this node, or whose task or item is.
 local function list_suspended()
   local ids = {}
-  for _, child in ipairs(require "phub.once".stuck()) do
+  for _, child in ipairs(require "phub.app.once".stuck()) do
     if child.suspended then table.insert(ids, child.owner or child.id) end
   end
   return ids

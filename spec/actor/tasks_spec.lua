@@ -70,7 +70,7 @@ function Scene:crash()
 end
 
 function Scene:abandon(id)
-  assert(self.node:run(function() return require "phub.operator.stuck".abandon("actors", id) end))
+  assert(self.node:run(function() return require "phub.app.operator.stuck".abandon("actors", id) end))
   self.cluster:sleep(1000)
 end
 
@@ -212,7 +212,7 @@ describe("a task", function()
     s:act "put"
     s:act("start", "work")
     local field, changes = s.node:run(function()
-      local state_rows, format = require "phub.command.state.rows", require "phub.rows.format"
+      local state_rows, format = require "phub.app.command.state.rows", require "phub.app.rows.format"
       local saved = { summary = { collections = { items = { count = 0, bytes = 0, last = 0 } } },
         rows = { [format.name(format.prefix "" .. "\5tasks", "id")] = "work" } }
       return state_rows.field(saved), (state_rows.changes(saved, {}, 1))

@@ -2,7 +2,7 @@
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local json = require "phub.json"
-local names = require "phub.actor.timers.timer_names"
+local names = require "phub.app.actor.timers.timer_names"
 local phub = require "phub"
 local testing = require "phub.testing"
 
@@ -93,7 +93,8 @@ describe("migrate_state of an actor", function()
     local function get() return actor "plan"(7, { timeout = 30000 }):get() end
     deploy()
     assert.same({ name = "7", had_timer = false, fired = {} }, node:run(function()
-      local state = require "phub.actor.state.states".read(require "phub.actor.base.registry".get "plan", 7, 30000)
+      local state = require "phub.app.actor.state.states".read(require "phub.app.actor.base.registry".get "plan", 7,
+        30000)
       assert.error_matches(actor.name, "only inside a method")
       return state
     end))

@@ -164,7 +164,7 @@ describe("a timer that a migration sets in place of a suspended one", function()
 
   local APP = [[
     local actor = require "phub.actor"
-    local journal = require "phub.once.replay.journal"
+    local journal = require "phub.app.once.replay.journal"
     local Feed = actor("feed", { state = { polls = 0 }, reads = { "count" }, %s })
     function Feed:begin() %s end
     function Feed:poll() %s self.polls = self.polls + 1 end

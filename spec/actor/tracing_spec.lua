@@ -1,9 +1,9 @@
 -- Traces on simulated nodes. spec/gateway/tracing_spec.lua has a real node and a real collector.
 local actor = require "phub.actor"
-local headers = require "phub.trace.headers"
+local headers = require "phub.app.trace.headers"
 local new_collector = require "spec.support.collector"
 local prometheus = require "phub.inspect.prometheus"
-local settings = require "phub.trace.settings"
+local settings = require "phub.app.trace.settings"
 local testing = require "phub.testing"
 
 local TRACE, PARENT = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
@@ -325,7 +325,7 @@ describe("the export of spans", function()
     local scene <close> = start(1)
     scene.cluster[1]:run(function()
       require "phub.gateway".route("GET /reset/{token}", function() return {} end)
-      require "phub.actor.base.registry".get "order".lists = { all = { params = "", query = function() end } }
+      require "phub.app.actor.base.registry".get "order".lists = { all = { params = "", query = function() end } }
     end)
     for _, path in ipairs { "/reset/confidential", "/reset/confidential/", "/_list/order/all" } do
       scene.cluster[1]:request { path = path, user = "ann" }
@@ -341,7 +341,7 @@ describe("the export of spans", function()
   it("counts and logs the spans of a batch whose export raises an error, and goes on", function()
     local scene <close> = start(1)
     scene.cluster[1]:run(function()
-      local otlp = require "phub.trace.otlp"
+      local otlp = require "phub.app.trace.otlp"
       local request = otlp.request
       function otlp.request()
         otlp.request = request

@@ -232,7 +232,8 @@ describe("a timer", function()
   end)
 
   it("beside a schedule is read from its stored name", function()
-    assert.same({ "run", "ann", { 1 }, n = 3 }, require "phub.actor.timers.timer_names".decode 'run("ann",{1=1}) once')
+    assert.same({ "run", "ann", { 1 }, n = 3 },
+      require "phub.app.actor.timers.timer_names".decode 'run("ann",{1=1}) once')
   end)
 
   for difference, use in pairs {

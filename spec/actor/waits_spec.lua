@@ -112,10 +112,10 @@ function Scene:restart()
   self.cluster[1]:start()
 end
 
-function Scene:tasks() return self.cluster[1]:run(function() return require "phub.once".tasks() end) end
+function Scene:tasks() return self.cluster[1]:run(function() return require "phub.app.once".tasks() end) end
 
 function Scene:why(id)
-  return self.cluster[1]:run(function() return require "phub.once".status(core.get_pid("actors", id)) end)
+  return self.cluster[1]:run(function() return require "phub.app.once".status(core.get_pid("actors", id)) end)
 end
 
 describe("actor.wait", function()
@@ -188,7 +188,7 @@ describe("actor.wait", function()
   it("raises `cancelled` instead of a result that was committed with the cancel, and again afterwards", function()
     local scene <close> = start()
     scene.cluster[1]:run(function() -- the notice then overtakes the cancel
-      local cancels = require "phub.once.delivery.cancels"
+      local cancels = require "phub.app.once.delivery.cancels"
       local transmit = cancels.transmit
       function cancels.transmit(...)
         process.sleep(MINUTE)
@@ -265,7 +265,7 @@ describe("actor.wait", function()
     local scene <close> = start()
     scene:call("begin", "review", DAY, "vote_of", "ann")
     scene:after(SECOND)
-    local texts = table.concat(require "phub.operator.stuck".texts(scene:why(scene:tasks()[1].id)), "; ")
+    local texts = table.concat(require "phub.app.operator.stuck".texts(scene:why(scene:tasks()[1].id)), "; ")
     assert.matches('waits for vote_of%("ann"%) until %d%d%d%d', texts)
     assert.not_matches("sleeps", texts)
   end)

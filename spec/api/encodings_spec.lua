@@ -1,7 +1,7 @@
 -- The encodings in C, against plain Lua and LuaSocket.
 local core = require "phub.app.core"
 local crypto = require "phub.crypto"
-local dates = require "phub.http.dates"
+local dates = require "phub.app.http.dates"
 local encoding = require "phub.internal.encoding"
 local mime = require "mime"
 

@@ -116,7 +116,7 @@ describe("after a mistake", function()
     for _, name in ipairs { "ann", "bob", "cy" } do call(name, "close") end
     take()
     local fault = [[
-      local stored_actors = require "phub.command.base.stored_actors"
+      local stored_actors = require "phub.app.command.base.stored_actors"
       local each = stored_actors.each
       function stored_actors.each(point)
         local read = each(point)

@@ -73,7 +73,8 @@ local function with_postgres(b, count)
   node:eval_within(600000, [[
     local database <close> = require "phub.hub.connection".new "actors"
     for statement in (...):gmatch "[^;]+" do assert(database:run({ { statement } }, math.huge)) end
-    require "phub.actor.base.registry".get "item".index = { { "a", "b" } } ]], items.bulk_sql(count))
+    require "spec.support.app_module" "actor.base.registry".get "item".index = { { "a", "b" } } ]],
+      items.bulk_sql(count))
   local function cost_with_server(pages)
     assert(node:find { limit = 1 })
     local backend = server:sql "select pid from pg_stat_activity where query ~ 'fields:[:]text'"

@@ -14,9 +14,9 @@ local LAG_MS = 10000 -- between the time in an old backup and the clock of its c
 
 -- On a node: notes when the first wait of each task ends, and whether the task is suspended before it waits or acts.
 local function observe()
-  local core, idle = require "phub.core", require "phub.once.effects.idle"
-  local failure, shutdown = require "phub.once.failure", require "phub.once.base.shutdown"
-  local outbox, commit = require "phub.once.delivery.outbox", require "phub.once.commit"
+  local core, idle = require "phub.core", require "phub.app.once.effects.idle"
+  local failure, shutdown = require "phub.app.once.failure", require "phub.app.once.base.shutdown"
+  local outbox, commit = require "phub.app.once.delivery.outbox", require "phub.app.once.commit"
   _G.first, _G.last = {}, {}
   local function watch(module, name, event_of)
     local original = module[name]
@@ -43,7 +43,7 @@ local function observe()
 end
 
 local function write_journals_of_0_4()
-  require "phub.once.replay.journal".version = function() return 3 end
+  require "phub.app.once.replay.journal".version = function() return 3 end
 end
 
 local function start_cluster(options)

@@ -1,4 +1,4 @@
-local csv = require "phub.command.base.csv"
+local csv = require "phub.app.command.base.csv"
 
 describe("a cell of CSV", function()
   it("is marked if a spreadsheet could take it for another type", function()

@@ -155,7 +155,7 @@ describe("a find", function()
   end)
 
   it("without a limit returns all rows, or fails beyond max_message, also in a method", function()
-    local query = require "phub.find.query"
+    local query = require "phub.app.find.query"
     local cluster <close> = testing.cluster { nodes = 1, actors = file_of "", node = { max_message = 16384 } }
     cluster[1]:run(function()
       for number = 1, 120 do assert(actor "lot"(number):put { price = number % 7, title = ("x"):rep(200) }) end
@@ -167,7 +167,7 @@ describe("a find", function()
     assert.equal(query.DEFAULT_LIMIT,
       #cluster[1]:request { path = "/_list/lot/names", method = "GET", backend = true }.json.rows)
 
-    cluster[1]:run(function() require "phub.find.query".MOST_ROWS = 25 end)
+    cluster[1]:run(function() require "phub.app.find.query".MOST_ROWS = 25 end)
     assert.same(whole, cluster[1]:run(find, { order = "-price", select = {} }))
     local after = cluster[1]:run(find, { order = "-price", limit = 20 }).next
     assert.same({ table.unpack(whole, 21) }, cluster[1]:run(find, { order = "-price", select = {}, after = after }))

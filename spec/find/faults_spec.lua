@@ -191,7 +191,7 @@ describe("find under faults", function()
   end
 
   it("gives wrong results without the checksums", function()
-    local function accept_all() require "phub.find.checksums".agree = function() return true end end
+    local function accept_all() require "phub.app.find.checksums".agree = function() return true end end
     assert.error_matches(function()
       for seed = FIRST, FIRST + 9 do run("directory", seed, accept_all) end
     end, "wrong [pc]")

@@ -195,7 +195,7 @@ describe("the rounds of a find", function()
     local cluster <close> = items.cluster "directory"
     cluster[1]:run(items.put, numbered(30))
     cluster[2]:run(function()
-      local scan, round = require "phub.find.scan", 0
+      local scan, round = require "phub.app.find.scan", 0
       local here = scan.here
       function scan.here(hub, plan, groups, ms)
         local answer = assert(here(hub, plan, groups, ms))
@@ -218,7 +218,7 @@ describe("the rounds of a find", function()
     assert.equal("i1 i2 i3 i4 i5 i6 i7 i8 i9", find_with(function(answer, round)
       for i = 1, round == 1 and 10 or 0 do
         answer.rows[i] = { name = "stale" .. i, fields = { a = i - 100 } }
-        answer.ids.read[require "phub.find.scan".group_of({ type = "item" }, "stale" .. i)] = 1
+        answer.ids.read[require "phub.app.find.scan".group_of({ type = "item" }, "stale" .. i)] = 1
       end
     end, { order = "a", limit = 9 }))
   end)
@@ -237,7 +237,7 @@ describe("the rounds of a find", function()
     local cluster <close> = testing.cluster { nodes = 1, setup = { "spec.support.items", "start", { {} } } }
     cluster[1]:run(items.put, numbered(600))
     assert.is_true(cluster[1]:run(function()
-      local page, calls = require "phub.find.task".spawn(_G.Item.find, { limit = 1 }), 0
+      local page, calls = require "phub.app.find.task".spawn(_G.Item.find, { limit = 1 }), 0
       while not page:is_done() do calls = calls + assert(_G.Item("i1"):run "return 1") end
       return calls
     end) >= 5)
@@ -245,7 +245,7 @@ describe("the rounds of a find", function()
 end)
 
 describe("the input of find", function()
-  local query, cursor = require "phub.find.query", require "phub.find.cursor"
+  local query, cursor = require "phub.app.find.query", require "phub.app.find.cursor"
 
   it("is refused with the name of what is wrong", function()
     local many = {}

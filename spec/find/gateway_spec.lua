@@ -6,7 +6,7 @@ local gateway = require "spec.support.gateway"
 local uv = require "luv"
 
 local APP = [[
-  local actor, find = require "phub.actor", require "phub.find"
+  local actor, find = require "phub.actor", require "phub.app.find"
   local function constant(query) return { query = function() return query end } end
   local Note = actor("note", {
     public = { put = "owner: string, rank: number, done: boolean", hold = "on: boolean", binary = "" },
@@ -148,7 +148,7 @@ describe("the gateway's lists", function()
       paths["/_list/note/some"].get.parameters[1])
     assert.is_table(paths["/_find/note"].post.requestBody)
     local script = ([[
-      import { connect } from "%s/lua/phub/gateway/client/client.js";
+      import { connect } from "%s/lua/phub/app/gateway/client/client.js";
       const client = connect("%s", { token: process.env.PHUB_GATEWAY_SECRET });
       const list = await client.list("note", "some", { done: false, owner: "é&'", from: undefined, after: null });
       const found = await client.find("note", { where: { rank: { from: 3 } }, after: null });

@@ -24,7 +24,7 @@ local function follow(args)
   assert.equal(select(2, PAGE:gsub("\n%$ ", "")), count)
   assert.equal('\xEF\xBB\xBFNAME,seller,price\r\n"vase","bob",80\r\n', folders.read(folder .. "/report.csv"))
   local script = PAGE:match "```js\n(.-)```"
-  folders.write(folder .. "/page.mjs", ('import { connect } from "%s/lua/phub/gateway/client/client.js";\n' ..
+  folders.write(folder .. "/page.mjs", ('import { connect } from "%s/lua/phub/app/gateway/client/client.js";\n' ..
     'const client = connect("%s");\n%s'):format(uv.cwd(), node.url, script))
   assert.equal(script:match "// (%w+)", gateway.javascript(folder .. "/page.mjs"):line(gateway.MS))
 end

@@ -141,7 +141,7 @@ describe("find in PostgreSQL", function()
     local first = node:phub(0, "index"):match "item +a +built +(%S+)"
     assert.not_matches("built", node:phub(0, "index"))
     sql(("update pg_index set indisvalid = false where indexrelid = 'phub.%s'::regclass"):format(first))
-    node:eval "table.remove(require 'phub.actor.base.registry'.get 'item'.index)"
+    node:eval "table.remove(require 'phub.app.actor.base.registry'.get 'item'.index)"
     assert.matches("a +built.*a,b +present.*undeclared", node:phub(0, "index"))
     assert.matches('"status":"dropped"', node:phub(0, "index", "--drop", "--json"))
     assert.equal("2|t",
@@ -165,9 +165,9 @@ describe("find in PostgreSQL", function()
     node:phub(0, "index")
     local hub = tonumber(sql "select id from phub.hub")
     local function blocks(query, value)
-      local plan = assert(require "phub.find.query".plan("item", query))
+      local plan = assert(require "phub.app.find.query".plan("item", query))
       plan.limit, plan.after = 5, value and { name = "i5", value = value }
-      local statement = require "phub.find.sql".find(hub, 0, plan, 0)[2]
+      local statement = require "phub.app.find.sql".find(hub, 0, plan, 0)[2]
       local text = sql(("set enable_sort = off; set enable_seqscan = off; set enable_bitmapscan = off;" ..
         "prepare p as %s; explain (analyze, buffers) execute p('%s')")
         :format(statement[1], table.concat(statement, "', '", 2)))
@@ -199,7 +199,7 @@ describe("find in PostgreSQL", function()
     local function sleepers() return sql "select count(*) from pg_stat_activity where wait_event = 'PgSleep'" end
     assert.equal("timeout", select(2, node:find { order = "a", timeout = 300 }).code)
     eventually(function() return sleepers() == "0" end)
-    node:eval "pending = require 'phub.find.task'.spawn(Item.find, { order = 'a', timeout = math.huge })"
+    node:eval "pending = require 'phub.app.find.task'.spawn(Item.find, { order = 'a', timeout = math.huge })"
     eventually(function() return sleepers() == "1" end)
     node:put { bob = { a = 0 } }
     sql(rank)
@@ -218,7 +218,7 @@ describe("find in PostgreSQL", function()
     node:eval [[
       reports = {}
       for i = 1, 6 do
-        reports[i] = require "phub.find.task".spawn(Item.find, { order = "total", timeout = math.huge })
+        reports[i] = require "phub.app.find.task".spawn(Item.find, { order = "total", timeout = math.huge })
       end ]]
     eventually(function() return sleepers() == "3" end)
     for _, query in ipairs { {}, { where = { a = 1 } }, { order = "-a" }, { where = { a = 1 }, order = "b" } } do

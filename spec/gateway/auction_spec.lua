@@ -15,8 +15,8 @@ describe("the auction", function()
     end
     local function state(of)
       return cluster[1]:run(function(id)
-        local def, name = require "phub.actor.base.registry".parse_id(id)
-        return setmetatable(require "phub.actor.state.states".read(def, name, 5000), nil)
+        local def, name = require "phub.app.actor.base.registry".parse_id(id)
+        return setmetatable(require "phub.app.actor.state.states".read(def, name, 5000), nil)
       end, of)
     end
     local function bid(user, amount) return call(user, "auction:lamp", "bid", amount) end

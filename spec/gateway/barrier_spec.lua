@@ -1,10 +1,10 @@
 -- The round trips after which all nodes know a subscription, on simulated nodes.
 local ask = require "phub.peer.ask"
-local barrier = require "phub.actor.barrier"
+local barrier = require "phub.app.actor.barrier"
 local core = require "phub.core"
 local testing = require "phub.testing"
 
-local PING = require "phub.actor.events".PING
+local PING = require "phub.app.actor.events".PING
 local FAILURES = {
   raises = function() error "not enough memory" end,
   ["is refused"] = function() return nil, core.error("busy", "the queue is full") end,

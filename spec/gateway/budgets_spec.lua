@@ -75,7 +75,7 @@ describe("a user's budget", function()
   it("bounds replies under keys that the gateway has counted, but the actor no longer stores", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = gateway.APP }
     cluster[1]:run(function()
-      local settings = require "phub.gateway.settings"
+      local settings = require "phub.app.gateway.settings"
       local configure = settings.configure
       function settings.configure() return configure { budgets = { key_bytes = MIB } } end
     end)
@@ -231,8 +231,8 @@ describe("a user's turn", function()
     local cluster <close> = testing.cluster { nodes = 1 }
     local order = cluster[1]:run(function()
       local process = require "phub.process"
-      local turns = require "phub.gateway.limits.turns"
-      local budgets = require "phub.gateway.limits.budgets".new(nil, 128)
+      local turns = require "phub.app.gateway.limits.turns"
+      local budgets = require "phub.app.gateway.limits.budgets".new(nil, 128)
       local steps = {}
       process.spawn(function() steps[#steps + 1] = "other" end)
       for _ = 1, 4 do

@@ -34,7 +34,7 @@ describe("the JavaScript client", function()
   end)
 
   it("has phub's version", function()
-    local package = require "dkjson".decode(folders.read "lua/phub/gateway/client/package.json")
+    local package = require "dkjson".decode(folders.read "lua/phub/app/gateway/client/package.json")
     assert.equal(require "phub"._VERSION, "phub " .. package.version)
   end)
 end)

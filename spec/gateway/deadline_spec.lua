@@ -51,7 +51,7 @@ end)
 
 describe("a 503 with the option dev", function()
   it("keeps the end of its message, by which the client knows a gateway", function()
-    local failure = require "phub.gateway.base.failure"
+    local failure = require "phub.app.gateway.base.failure"
     local revealed = failure.reveal(failure.new(503, "timeout", "this attempt did not run", "the cause"))
     assert.equal("the cause; this attempt did not run", revealed.error.message)
   end)

@@ -39,7 +39,7 @@ local function range(last, step)
 end
 
 local function kept_bytes(node)
-  return node:run(function() return require "phub.gateway.live.kept_states".bytes() end)
+  return node:run(function() return require "phub.app.gateway.live.kept_states".bytes() end)
 end
 
 local function check_burst(case, delays)
@@ -75,8 +75,8 @@ describe("a client that keeps up", function()
 end)
 
 describe("the states that wait with events", function()
-  local Commit = require "phub.gateway.live.commit"
-  local kept_states = require "phub.gateway.live.kept_states"
+  local Commit = require "phub.app.gateway.live.commit"
+  local kept_states = require "phub.app.gateway.live.kept_states"
 
   it("are bounded for the node, at the cost of the oldest ones of the actor that has the most", function()
     local busy, quiet, commits = kept_states.new_shelf(), kept_states.new_shelf(), {}

@@ -74,11 +74,11 @@ describe("a client that stops reading while it is excluded", function()
           sleep(3000)
           return true
         end
-        local lease = require "phub.gateway.limits.budgets".new(nil, 128):lease "ann"
+        local lease = require "phub.app.gateway.limits.budgets".new(nil, 128):lease "ann"
         local caller = { user = { sub = "ann" }, lease = lease }
-        local watcher <close> = require "phub.gateway.live.watcher".new(caller,
+        local watcher <close> = require "phub.app.gateway.live.watcher".new(caller,
           sink, function(object) return object end)
-        watcher:watch(require "phub.actor.base.registry".get "room", "a", true)
+        watcher:watch(require "phub.app.actor.base.registry".get "room", "a", true)
         for _, each in ipairs { { "set", "ann", false }, call, { "set", "ann", true, "back" } } do
           sleep(500)
           _G.assert(room[each[1]](room, table.unpack(each, 2)))
@@ -97,18 +97,19 @@ describe("a client that reads nothing", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     burst(cluster[1], { { "pad", 15000 }, { "set", "ann", true, "first" } })
     local written, kept, left = cluster[1]:run(function()
-      local kept_states, most = require "phub.gateway.live.kept_states", 0
+      local kept_states, most = require "phub.app.gateway.live.kept_states", 0
       local sink, room, sleep = { is_stream = true }, phub.actor "room" "a", phub.process.sleep
       function sink:write(text)
         self[#self + 1] = text
         if #self == 1 then sleep(10000) end
         return true
       end
-      local budgets = require "phub.gateway.limits.budgets".new(nil, 128)
+      local budgets = require "phub.app.gateway.limits.budgets".new(nil, 128)
       budgets.transport = { unsent = function() return 0 end }
       local caller = { user = { sub = "ann" }, lease = budgets:lease "ann" }
-      local watcher <close> = require "phub.gateway.live.watcher".new(caller, sink, function(object) return object end)
-      watcher:watch(require "phub.actor.base.registry".get "room", "a", true)
+      local watcher <close> = require "phub.app.gateway.live.watcher".new(caller, sink,
+        function(object) return object end)
+      watcher:watch(require "phub.app.actor.base.registry".get "room", "a", true)
       for _ = 1, 100 do
         sleep(20)
         _G.assert(room:add "bob" and room:whisper "bob" and room:whisper "ann")

@@ -86,7 +86,7 @@ describe("an event of a method", function()
     call(cluster[1], "say", "known")
     assert.equal("known", heard(cluster, ann, 2000))
     assert.equal(0, cluster[1]:run(function()
-      local count, states, record = 0, require "phub.actor.state.states", core.once_record
+      local count, states, record = 0, require "phub.app.actor.state.states", core.once_record
       local fetch = states.fetch
       function states.fetch(...) count = count + 1 return fetch(...) end
       function core.once_record(...) count = count + 1 return record(...) end
@@ -139,7 +139,7 @@ describe("an event of a method", function()
     call(node, "say", "known")
     assert.equal("known", heard(cluster, first))
     node:run(function()
-      local states = require "phub.actor.state.states"
+      local states = require "phub.app.actor.state.states"
       local fetch = states.fetch
       function states.fetch(...)
         phub.process.sleep(1000)
@@ -164,10 +164,11 @@ describe("an event of a method", function()
         phub.process.sleep(1000)
         return true
       end
-      local lease = require "phub.gateway.limits.budgets".new(nil, 128):lease "ann"
+      local lease = require "phub.app.gateway.limits.budgets".new(nil, 128):lease "ann"
       local caller = { user = { sub = "ann" }, lease = lease }
-      local watcher <close> = require "phub.gateway.live.watcher".new(caller, sink, function(object) return object end)
-      watcher:watch(require "phub.actor.base.registry".get "room", "a", true)
+      local watcher <close> = require "phub.app.gateway.live.watcher".new(caller, sink,
+        function(object) return object end)
+      watcher:watch(require "phub.app.actor.base.registry".get "room", "a", true)
       phub.process.sleep(2000)
       assert(room:say "shared")
       phub.process.sleep(200)
@@ -180,7 +181,7 @@ describe("an event of a method", function()
 
   it("does not reach a user whose view is false", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
-    cluster[1]:run(function() require "phub.actor.base.registry".get "room".view = function() return false end end)
+    cluster[1]:run(function() require "phub.app.actor.base.registry".get "room".view = function() return false end end)
     local ann = watching(cluster[1], "ann")
     call(cluster[1], "say", "secret")
     assert.equal("vfalse", heard(cluster, ann))
@@ -220,7 +221,7 @@ describe("an event of a method", function()
     local home, silent = places(cluster, "room:")
     silent:run(function()
       _G.answer = core.future_new()
-      require "phub.peer.ask".handle(require "phub.actor.events".PING, function() return _G.answer:await(60000) end)
+      require "phub.peer.ask".handle(require "phub.app.actor.events".PING, function() return _G.answer:await(60000) end)
     end)
     local ann = watching(home, "ann")
     call(home, "say", "held")
@@ -240,7 +241,8 @@ describe("an event of a method", function()
     call(cluster[1], "set", "ann", true, "first")
     local home, silent = places(cluster, "room:")
     silent:run(function()
-      require "phub.peer.ask".handle(require "phub.actor.events".PING, function() core.future_new():await(60000) end)
+      require "phub.peer.ask".handle(require "phub.app.actor.events".PING,
+        function() core.future_new():await(60000) end)
     end)
     local ann = watching(home, "ann")
     call(home, "say", "held")
@@ -327,10 +329,11 @@ describe("a renewed token", function()
   it("has its many views read in turns, so that other users' work comes between them", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     assert.is_true(cluster[1]:run(function()
-      local def, user = require "phub.actor.base.registry".get "room", { sub = "ann" }
-      local lease <close> = require "phub.gateway.limits.budgets".new(nil, 1):lease "ann"
+      local def, user = require "phub.app.actor.base.registry".get "room", { sub = "ann" }
+      local lease <close> = require "phub.app.gateway.limits.budgets".new(nil, 1):lease "ann"
       local sink = { write = function() return true end, close = function() end }
-      local watcher <close> = require "phub.gateway.live.watcher".new({ user = user, lease = lease }, sink, tostring)
+      local watcher <close> = require "phub.app.gateway.live.watcher".new({ user = user, lease = lease }, sink,
+        tostring)
       for number = 1, 100 do watcher:watch(def, tostring(number), true) end
       core.sleep(500)
       local has_run = false

@@ -1,9 +1,9 @@
 -- The order of live views, and the reads that notices save, on simulated nodes.
 local testing = require "phub.testing"
 local phub = require "phub"
-local feed = require "phub.gateway.live.feed"
-local registry = require "phub.actor.base.registry"
-local states = require "phub.actor.state.states"
+local feed = require "phub.app.gateway.live.feed"
+local registry = require "phub.app.actor.base.registry"
+local states = require "phub.app.actor.state.states"
 
 local APP = "spec/support/served.lua"
 local process = phub.process

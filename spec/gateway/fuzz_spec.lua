@@ -1,8 +1,8 @@
 -- Mutations of valid input, for everything that the gateway parses.
 local core = require "phub.core"
-local input = require "phub.gateway.http.input"
+local input = require "phub.app.gateway.http.input"
 local signature = require "phub.internal.signature"
-local token = require "phub.gateway.auth.token"
+local token = require "phub.app.gateway.auth.token"
 local gateway = require "spec.support.gateway"
 
 local SEED = require "spec.support.seed"

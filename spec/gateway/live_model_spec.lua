@@ -24,7 +24,7 @@ local function write(test, kind)
 end
 
 local function open_watches(test, kind)
-  local streams = require "phub.testing.watch"
+  local streams = require "phub.app.testing.watch"
   for number = 1, 24 do
     local watch = { actor = TARGETS[number % #TARGETS + 1]:format(kind), user = USERS[math.random(#USERS)] }
     test.watches[number] = { actor = watch.actor, user = watch.user, from = test.acknowledged }
@@ -85,7 +85,7 @@ describe("random watches", function()
           test.is_running = false
           process.sleep(15000)
           for number, watch in ipairs(test.watches) do
-            results = results + check_watch(test, watch, require "phub.testing.watch".collect(number, 0))
+            results = results + check_watch(test, watch, require "phub.app.testing.watch".collect(number, 0))
           end
           return results
         end)

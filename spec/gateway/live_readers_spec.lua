@@ -192,7 +192,7 @@ describe("a costly reader", function()
   it("counts for its actor in a profile", function()
     local cluster <close> = live.cluster()
     local spent = cluster[1]:run(function()
-      local cpu_shares, streams = require "phub.operator.cpu_shares", require "phub.testing.watch"
+      local cpu_shares, streams = require "phub.app.operator.cpu_shares", require "phub.app.testing.watch"
       local _ <close> = cpu_shares.begin()
       streams.open(-1, { actor = "/project/a/slow?ms=0&loops=2000000", user = "ann" })
       streams.collect(-1, 5000)
@@ -214,7 +214,7 @@ describe("a costly reader", function()
     local owner, other = live.nodes(cluster)
     for i = 1, 2 do
       assert.equal(1100005, other:run(function()
-        local streams = require "phub.testing.watch"
+        local streams = require "phub.app.testing.watch"
         streams.open(-i, { actor = "/project/a/large?bytes=1100000", user = "ann" })
         return #streams.collect(-i, 5000)[1]:match "first *"
       end))

@@ -58,7 +58,7 @@ describe("a slow client", function()
   it("gets other results while an expired one is made again, and gets that one although it stays busy", function()
     local cluster <close> = live.cluster()
     local writes = cluster[1]:run(function()
-      local core, gateway, writes = require "phub.core", require "phub.testing.gateway", {}
+      local core, gateway, writes = require "phub.core", require "phub.app.testing.gateway", {}
       local reply, lease = gateway.route {
         path = "/_watch?actor=/project/a/mine&actor=" .. gateway.escape "/project/a/large?bytes=20000&ms=3100",
         user = { sub = "ann", exp = core.wall() // 1000 + 3600 },
@@ -90,7 +90,7 @@ describe("an endless allow that takes the state", function()
     it("holds up no other read of its user, and ends with 503, for " .. path, function()
       local cluster <close> = live.cluster()
       local status, ended_before, statuses = cluster[1]:run(function()
-        local core, gateway, statuses = require "phub.core", require "phub.testing.gateway", {}
+        local core, gateway, statuses = require "phub.core", require "phub.app.testing.gateway", {}
         local function get()
           local reply, lease = gateway.route { path = path, user = { sub = "ann", exp = core.wall() // 1000 + 3600 } }
           lease:close()
@@ -116,7 +116,7 @@ describe("a reader's target", function()
     local function count()
       return cluster[1]:run(function()
         local user = { sub = "ann", exp = require "phub.core".wall() // 1000 + 3600 }
-        local _, lease = require "phub.testing.gateway".route { path = "/project/a", user = user }
+        local _, lease = require "phub.app.testing.gateway".route { path = "/project/a", user = user }
         lease:close()
         lease.account.budgets.budget.watches = 2
         return lease.account.watches

@@ -12,8 +12,9 @@ local APP = [[
 ]]
 
 local OPTIONAL = {
-  "phub.gateway.auth.oidc.provider", "phub.gateway.http.lists", "phub.gateway.http.openapi", "phub.gateway.http.static",
-  "phub.gateway.live.feed", "phub.gateway.route.form", "phub.gateway.websocket", "phub.http",
+  "phub.app.gateway.auth.oidc.provider", "phub.app.gateway.http.lists", "phub.app.gateway.http.openapi",
+  "phub.app.gateway.http.static", "phub.app.gateway.live.feed", "phub.app.gateway.route.form",
+  "phub.app.gateway.websocket", "phub.app.http",
 }
 
 local function serve(...)
@@ -36,10 +37,10 @@ describe("a gateway", function()
     assert.equal(200, (node:post("/counter/a/add", {}, { ["Idempotency-Key"] = "first" })))
     for _, name in ipairs(OPTIONAL) do assert.is_false(is_loaded(node, name), name) end
     assert.equal(200, (node:get "/_openapi"))
-    assert.is_true(is_loaded(node, "phub.gateway.http.openapi"))
+    assert.is_true(is_loaded(node, "phub.app.gateway.http.openapi"))
   end)
 
   it("loads the module for a static directory at its start", function()
-    assert.is_true(is_loaded(serve("--static", folders.new()), "phub.gateway.http.static"))
+    assert.is_true(is_loaded(serve("--static", folders.new()), "phub.app.gateway.http.static"))
   end)
 end)

@@ -150,7 +150,7 @@ describe("presence", function()
         return found
       end)
     end
-    cluster[1]:run(function() require "phub.actor.hidden.lease".MAX_REPORTS = 5 end)
+    cluster[1]:run(function() require "phub.app.actor.hidden.lease".MAX_REPORTS = 5 end)
     for number = 1, 12 do
       call(cluster[1], number, "open")
       watch(cluster[1], "ann", number)
@@ -159,7 +159,7 @@ describe("presence", function()
     assert.equal(12, count "+ann")
     cluster[1]:kill()
     cluster[1]:start()
-    cluster[1]:run(function() require "phub.actor.hidden.lease".MAX_REPORTS = 5 end)
+    cluster[1]:run(function() require "phub.app.actor.hidden.lease".MAX_REPORTS = 5 end)
     cluster:sleep(LEASE_MS + GRACE_MS + 5000)
     assert.equal(12, count "+ann -ann")
   end)
@@ -167,7 +167,7 @@ describe("presence", function()
   it("reports each actor in its turn, while others change faster than the batches go", function()
     local cluster <close> = start { nodes = 1 }
     for number = 1, 20 do call(cluster[1], number, "open") end
-    cluster[1]:run(function() require "phub.actor.hidden.lease".MAX_REPORTS = 2 end)
+    cluster[1]:run(function() require "phub.app.actor.hidden.lease".MAX_REPORTS = 2 end)
     for round = 1, 100 do
       local passing = {}
       for number = 1, 10 do passing[number] = watch(cluster[1], "eve", number) end
@@ -181,8 +181,8 @@ describe("presence", function()
   it("ignores reports for another incarnation, old batches, and a gateway whose users are being withdrawn", function()
     local cluster <close> = start { nodes = 1 }
     local results = cluster[1]:run(function()
-      local lease, def = require "phub.actor.hidden.lease", require "phub.actor.base.registry".get "table"
-      local incarnation = assert(core.state_incarnation(require "phub.actor.state.states".fetch(def, "a", 5000)))
+      local lease, def = require "phub.app.actor.hidden.lease", require "phub.app.actor.base.registry".get "table"
+      local incarnation = assert(core.state_incarnation(require "phub.app.actor.state.states".fetch(def, "a", 5000)))
       local gateway, results = lease.open(), {}
       local function renew(number, user, change)
         local reports = { ["table:a"] = { incarnation = incarnation + change, users = { [user] = true } } }
@@ -211,7 +211,7 @@ describe("presence", function()
     cluster:settle()
     watch(front, "ann")
     assert.equal("", log_after(cluster, 30000))
-    cluster[1]:run(function() require "phub.actor.base.registry".get "table".presence = {} end)
+    cluster[1]:run(function() require "phub.app.actor.base.registry".get "table".presence = {} end)
     assert.equal("+ann", log_after(cluster, 11000))
   end)
 

@@ -355,7 +355,7 @@ describe("phub serve", function()
   end)
 
   it("judges the name of a static file in linear time", function()
-    local is_name, long = require "phub.gateway.http.private_files".is_name, ("a"):rep(15000)
+    local is_name, long = require "phub.app.gateway.http.private_files".is_name, ("a"):rep(15000)
     local function cost(path, times)
       local began = os.clock()
       for _ = 1, times do assert.is_false(is_name(path)) end

@@ -183,9 +183,10 @@ describe("a typed application in a test", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     local param, result, problem = cluster[1]:run(function()
       local function add(item)
-        return require "phub.actor.command".call { id = "cart:a", method = "add", values = { { item } }, options = {} }
+        return require "phub.app.actor.command".call { id = "cart:a", method = "add", values = { { item } },
+          options = {} }
       end
-      local methods = require "phub.actor.overview".answer "types"[1].methods
+      local methods = require "phub.app.actor.overview".answer "types"[1].methods
       return methods[1].params[1], add { sku = "a", count = 2 }, select(2, add { sku = "a" }).message
     end)
     local written = "{ sku: string, count: integer, tags: string[]? }[]"

@@ -159,7 +159,7 @@ describe("a gateway that trusts a provider", function()
     local issuer = setmetatable({ issuer = "https://login.example/" }, Provider)
     local cluster <close> = testing.cluster { nodes = 1, actors = issuer:program(),
       http = function() return status and { status = status } end }
-    cluster[1]:run(function() require "phub.gateway.auth.oidc".start() end)
+    cluster[1]:run(function() require "phub.app.gateway.auth.oidc".start() end)
     cluster:sleep(60000)
     status = 404
     cluster:sleep(60000)
@@ -268,7 +268,7 @@ describe("a gateway that trusts a provider", function()
     end
     local function user_of(token)
       return cluster[1]:run(function(secret)
-        require "phub.gateway.settings".default_secret = secret
+        require "phub.app.gateway.settings".default_secret = secret
         local user, err = require "phub.gateway".verify(token)
         return user and user.sub or err.message
       end, gateway.SECRET)

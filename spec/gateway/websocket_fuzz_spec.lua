@@ -1,7 +1,7 @@
 -- Random and mutated input for /_socket: messages, fragments, and the bytes of a connection.
-local frames = require "phub.gateway.websocket.frames"
+local frames = require "phub.app.gateway.websocket.frames"
 local gateway = require "spec.support.gateway"
-local message = require "phub.gateway.websocket.message"
+local message = require "phub.app.gateway.websocket.message"
 local websocket = require "spec.support.websocket"
 local eventually = require "spec.support.eventually"
 

@@ -7,7 +7,7 @@ local PROGRAM = [[
   local function print_loaded()
     local loaded = {}
     for _, name in ipairs { "operator", "once", "actor", "gateway", "find" } do
-      if package.loaded["phub." .. name] then table.insert(loaded, name) end
+      if package.loaded["phub.app." .. name] then table.insert(loaded, name) end
     end
     print("loaded: " .. table.concat(loaded, " "))
   end

@@ -1,8 +1,8 @@
 -- The counted requests, on a simulated node: from the router or the socket's session on, with 100 callers and actors.
 local phub = require "phub"
-local router = require "phub.gateway.router"
-local Session = require "phub.gateway.websocket.session"
-local settings = require "phub.gateway.settings"
+local router = require "phub.app.gateway.router"
+local Session = require "phub.app.gateway.websocket.session"
+local settings = require "phub.app.gateway.settings"
 
 local CALLERS, CHATS = 100, 12
 local SECRET = "0123456789abcdef0123456789abcdef"

@@ -151,9 +151,16 @@ describe("phub is installed", function()
   end)
 
   it("by `make install` over a release in which a folder was one file", function()
-    sh [[mkdir -p $HOME/over/phub/command && touch $HOME/over/phub/command/serve.lua]]
+    sh [[mkdir -p $HOME/over/phub/command && touch $HOME/over/phub/command/run.lua]]
     sh [[make install PREFIX=$HOME/over LUADIR=$HOME/over]]
-    sh [[cd $HOME/over/phub/command && test -f serve/init.lua && test ! -e serve.lua]]
+    sh [[cd $HOME/over/phub/command && test -f run/init.lua && test ! -e run.lua]]
+  end)
+
+  it("by `make install` over a release without the folder `app`", function()
+    sh [[mkdir -p $HOME/flat/phub && cd $HOME/flat/phub && mkdir -p actor once/base command/serve &&
+      touch actor/init.lua once/base/run.lua command/serve/init.lua]]
+    sh [[make install PREFIX=$HOME/flat LUADIR=$HOME/flat]]
+    assert.equal(sh "cd lua && find phub | sort", sh("find phub | sort", "flat"))
   end)
 
   it("by `make install`", function()

@@ -2,9 +2,9 @@
 -- directions.
 -- timeout: 400
 local command = require "phub.command"
-local failure = require "phub.gateway.base.failure"
+local failure = require "phub.app.gateway.base.failure"
 local hook = require "phub.hook"
-local limit_options = require "phub.gateway.base.limit_options"
+local limit_options = require "phub.app.gateway.base.limit_options"
 local options = require "phub.command.base.options"
 local problem_kinds = require "phub.inspect.problem_kinds"
 local folders = require "spec.support.folders"
@@ -150,7 +150,7 @@ describe("the page of errors", function()
   end)
 
   it("quotes messages of the gateway for `busy`", function()
-    local text = sources "lua/phub/gateway"
+    local text = sources "lua/phub/app/gateway"
     for _, row in ipairs(tables_in(section(ERRORS, "Why do I get 503 `busy`%?"))[1]) do
       for quoted in row[1]:gmatch "`(.-)`" do
         local phrase = quoted:match "^limit (.*)" or quoted:match "^budget (.*)" or quoted

@@ -178,7 +178,7 @@ describe("phub types", function()
   it("lets tsc tell right calls from wrong ones", function()
     local folder = folders.new()
     folders.write(folder .. "/app.d.ts", generate(APP))
-    folders.write(folder .. "/client.d.ts", folders.read "lua/phub/gateway/client/client.d.ts")
+    folders.write(folder .. "/client.d.ts", folders.read "lua/phub/app/gateway/client/client.d.ts")
     folders.write(folder .. "/use.ts", TYPESCRIPT)
     folders.write(folder .. "/tsconfig.json", json.encode { compilerOptions = {
       target = "es2022", module = "es2022", types = {}, paths = { ["/_client.js"] = { "./app.d.ts" } },

@@ -11,7 +11,7 @@ describe("a printed time", function()
       local timestamp = require "phub.internal.timestamp"
       local ms = 1772456640050
       print(timestamp.utc(ms), timestamp.precise_utc(ms), timestamp.in_zone(ms + 0.5), timestamp.precise_in_zone(ms))
-      print(require "phub.operator.stuck".time_text(ms))]])
+      print(require "phub.app.operator.stuck".time_text(ms))]])
     local _, text = os_process.sh(("TZ=%s %s %s"):format(zone, require "luv".exepath(), script), 60000)
     local times = {}
     for time in text:gmatch "%S+" do table.insert(times, time) end

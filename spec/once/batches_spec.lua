@@ -93,9 +93,9 @@ describe("a batch of casts", function()
   it("is not gathered again for each cast if the target takes single casts", function()
     local c <close> = start()
     c[3]:run(function()
-      require "phub.once.delivery.batches".prepare = function(self, ids, caller)
+      require "phub.app.once.delivery.batches".prepare = function(self, ids, caller)
         once.node.offered = (once.node.offered or 0) + #ids
-        require "phub.once.delivery.inbox".prepare(self, ids[1], caller)
+        require "phub.app.once.delivery.inbox".prepare(self, ids[1], caller)
       end
     end)
     local casts, log = numbered(100)

@@ -491,7 +491,7 @@ describe("an operator", function()
   end
 
   local function gauges(c)
-    return c[2]:run(function() return { require "phub.operator.stuck".count() } end)
+    return c[2]:run(function() return { require "phub.app.operator.stuck".count() } end)
   end
 
   it("sees a suspended callback, and abandons it", function()

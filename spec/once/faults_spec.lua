@@ -170,7 +170,7 @@ local function leftovers()
   for _, hub in ipairs(core.hubs()) do
     for id in pairs(hub:process_list()) do
       local pid = hub:get_pid(id)
-      local status = pid and pid.node == phub.node.self() and require "phub.operator.stuck".status(pid)
+      local status = pid and pid.node == phub.node.self() and require "phub.app.operator.stuck".status(pid)
       if status then status.record = next(core.once_add_messages(pid, {})) end
       if status and next(status) or id:find "^courier" then found[id] = status or true end
     end

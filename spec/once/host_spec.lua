@@ -1,9 +1,9 @@
--- The boundary between phub.once and a program's module.
+-- The boundary between phub.app.once and a program's module.
 local core = require "phub.core"
-local hosts = require "phub.once.base.host"
+local hosts = require "phub.app.once.base.host"
 local once = require "spec.support.once"
 local phub = require "phub"
-local runs = require "phub.once.base.run"
+local runs = require "phub.app.once.base.run"
 
 describe("the module of an exactly_once server", function()
   it("is asked only for the names that the manual lists", function()

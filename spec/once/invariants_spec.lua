@@ -117,7 +117,7 @@ end
 
 local STORAGES = { directories = folders.new, PostgreSQL = function() return "postgresql://simulated" end }
 
--- For each invariant: { module of lua/phub/once, its text, the text that breaks the invariant }. A breakage that shows
+-- For each invariant: { module of lua/phub/app/once, its text, the text that breaks the invariant }. A breakage that shows
 -- only after a crash gets more seeds.
 local BREAKAGES = {
   ["a receipt is released only after its sender's outcome is committed"] =

@@ -20,7 +20,7 @@ end
 -- Keys stay in memory, as they do beside the previous release.
 local function postpone_sealing(c)
   for _, node in ipairs(c) do
-    node:run(function() require "phub.once.delivery.segments".least_keys = 100000 end)
+    node:run(function() require "phub.app.once.delivery.segments".least_keys = 100000 end)
   end
 end
 

@@ -135,7 +135,7 @@ describe("a call with a key", function()
       end
       local spec, options = once.spec("a", { exactly_once = false }), { key = "k" }
       local function send(...) return lossy(...) end
-      return select(2, require "phub.once.delivery.caller".call(send, "h", spec, { "close" }, options))
+      return select(2, require "phub.app.once.delivery.caller".call(send, "h", spec, { "close" }, options))
     end)
     assert.same({ "noconnection", { "closed" } }, { err and err.code, c:state "witness".log })
   end)

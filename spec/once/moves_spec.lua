@@ -186,7 +186,7 @@ describe("a server that has lost its child before its first message", function()
   it("is killed, and logs no error", function()
     local c <close> = once.placed(code, { a = 2 })
     local reason = c[2]:run(function()
-      local server = require "phub.once.server"
+      local server = require "phub.app.once.server"
       assert(process.spawn_monitor(server.dispatch, "save", {}, {}))
       local down = process.receive()
       return down[#down]

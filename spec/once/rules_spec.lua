@@ -186,7 +186,7 @@ describe("exactly_once", function()
     end)
   end
 
-  -- phub's `pairs` is written in C (lua/src/process/pairs.c), and has Lua's own as its second upvalue.
+  -- phub's `pairs` is written in C (lua/src/app/process/pairs.c), and has Lua's own as its second upvalue.
   rule("8: sorts pairs inside callbacks", {
     ["the table's own order"] =
       { "server", "\nreturn server\n", "\npairs = select(2, debug.getupvalue(pairs, 2))\nreturn server\n" },

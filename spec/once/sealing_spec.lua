@@ -39,7 +39,7 @@ local function start(storage, options)
   options = options or {}
   local folder, nodes = folders.new(), options.nodes or 3
   local cluster = testing.cluster { nodes = nodes, seed = options.seed, timeout = 600000, setup = function()
-    if options.least_keys then require "phub.once.delivery.segments".least_keys = options.least_keys end
+    if options.least_keys then require "phub.app.once.delivery.segments".least_keys = options.least_keys end
     local place = storage == "PostgreSQL" and "postgresql:///keys" or folder .. "/" .. phub.node.self()
     tickets.start({ cluster_size = nodes, storage = place }, { sleep_after = options.sleep_after })
   end }
@@ -157,7 +157,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       node:stop()
       node:start()
       node:run(function()
-        require "phub.once.delivery.segments".least_keys = 64
+        require "phub.app.once.delivery.segments".least_keys = 64
         require "phub.internal.key_memory".limit = 50000
       end)
       local refusals = 0

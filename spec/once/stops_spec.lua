@@ -319,7 +319,7 @@ end)
 describe("a journal that 0.2.0 has begun", function()
   it("has no entries for starts and stops, also in its replay", function()
     local c <close> = once.placed(function(code)
-      local journal, put = require "phub.once.replay.journal", core.once_record
+      local journal, put = require "phub.app.once.replay.journal", core.once_record
       local records_requests = journal.records_requests
       function journal.records_requests(instance) return once.node.commit and records_requests(instance) end
       function core.once_record(pid, name, value)

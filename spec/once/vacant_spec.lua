@@ -5,13 +5,13 @@ local phub = require "phub"
 
 local function start()
   return once.cluster(function()
-    require "phub.once".set_host(once, { is_empty = function(state) return state.n == 0 end })
+    require "phub.app.once".set_host(once, { is_empty = function(state) return state.n == 0 end })
   end)
 end
 
 local function prepare(c)
   return c[1]:run(function()
-    local envelope = require "phub.once.base.values".envelope { op = "prepare", id = "message" }
+    local envelope = require "phub.app.once.base.values".envelope { op = "prepare", id = "message" }
     return assert(core.hub_call("h", once.spec "a", envelope, 50000)).ticket
   end)
 end

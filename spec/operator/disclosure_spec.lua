@@ -9,7 +9,7 @@ local prometheus = require "phub.inspect.prometheus"
 local simulated_command = require "spec.support.simulated_command"
 local sorted_keys = require "phub.internal.sorted_keys"
 local testing = require "phub.testing"
-local trace_settings = require "phub.trace.settings"
+local trace_settings = require "phub.app.trace.settings"
 local websocket = require "spec.support.websocket"
 
 local APP = "spec/support/confided.lua"
@@ -291,10 +291,11 @@ describe("a secret", function()
       end }
     cluster.world:call(1, "allow_files")
     local status = cluster[1]:run(function()
-      local settings = require "phub.gateway.settings"
+      local settings = require "phub.app.gateway.settings"
       settings.default_secret = ("s"):rep(32)
       local config = _G.assert(settings.configure { static = static, spa = true })
-      return require "phub.gateway.router"({ method = "GET", target = "/reset/sesame", body = "", address = "127.0.0.1",
+      return require "phub.app.gateway.router"({ method = "GET", target = "/reset/sesame", body = "",
+        address = "127.0.0.1",
         headers = { host = "localhost", accept = "text/html" }, type_label = "", method_label = "" }, config).status
     end)
     cluster:sleep(6000)

@@ -142,7 +142,7 @@ end)
 
 describe("the gateway", function()
   it("does not report a forwarded error as a call that has not run", function()
-    local of_call = require "phub.gateway.base.failure".of_call
+    local of_call = require "phub.app.gateway.base.failure".of_call
     local _, err = phub.gen_server.call("nobody", 1)
     local proxy = { init = function() return {} end, handle_call = function() return phub.gen_server.refusing(err) end }
     local pid = assert(phub.gen_server.start(proxy))

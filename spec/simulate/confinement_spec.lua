@@ -1,6 +1,6 @@
 -- Indirect ways to the real world, and to its clock.
 local folders = require "spec.support.folders"
-local Run = require "phub.testing.simulation.run"
+local Run = require "phub.app.testing.simulation.run"
 local support = require "spec.simulate.support"
 local testing = require "phub.testing"
 
@@ -92,7 +92,7 @@ describe("the rules file", function()
       server:close()
     end)
     local rules = head .. 'assert(require "eager_settings".seats == 10) return {}'
-    require "phub.testing.simulation.rules"(support.script("", rules).rules, { seed = 1, wall_ms = os.time })
+    require "phub.app.testing.simulation.rules"(support.script("", rules).rules, { seed = 1, wall_ms = os.time })
     assert.same({ "eager_settings.lua", "kept" }, folders.names(folder))
     server:settimeout(0)
     assert.is_nil((server:accept()))

@@ -1,6 +1,6 @@
 -- Each kind of finding, with given steps.
-local Run = require "phub.testing.simulation.run"
-local scripts = require "phub.testing.simulation.scripts"
+local Run = require "phub.app.testing.simulation.run"
+local scripts = require "phub.app.testing.simulation.scripts"
 local support = require "spec.simulate.support"
 
 local box, go, replay = support.box, support.go, support.replay

@@ -1,7 +1,7 @@
 -- When the rules run, and what they see.
-local Pairing = require "phub.testing.simulation.pairing"
+local Pairing = require "phub.app.testing.simulation.pairing"
 local Random = require "phub.testing.random"
-local Record = require "phub.testing.simulation.record"
+local Record = require "phub.app.testing.simulation.record"
 local support = require "spec.simulate.support"
 
 local box, go, replay = support.box, support.go, support.replay

@@ -1,7 +1,7 @@
 -- A pass hides nothing, and a correct application is not blamed.
-local fit = require "phub.testing.simulation.fit"
-local Run = require "phub.testing.simulation.run"
-local scripts = require "phub.testing.simulation.scripts"
+local fit = require "phub.app.testing.simulation.fit"
+local Run = require "phub.app.testing.simulation.run"
+local scripts = require "phub.app.testing.simulation.scripts"
 local support = require "spec.simulate.support"
 local testing = require "phub.testing"
 

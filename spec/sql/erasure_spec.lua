@@ -16,7 +16,7 @@ local function keep(text) return ("db:once(function() return %q end) "):format(t
 -- On a node: it gets no answer to its next COMMIT, and notices that once MAY_GO_ON is set.
 local function miss_next_commit()
   local driver = { pool = { lease = function() end }, settings = {} }
-  local sessions = getmetatable(require "phub.sql.session".new(driver))
+  local sessions = getmetatable(require "phub.app.sql.session".new(driver))
   local commit = sessions.commit
   _G.MAY_GO_ON = false
   function sessions.commit(...)
@@ -46,7 +46,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
 
     setup(function()
       postgres = servers.postgres()
-      postgres:sql("create table orders (n int); create schema phub_sql;" .. require "phub.sql.claims".TABLES)
+      postgres:sql("create table orders (n int); create schema phub_sql;" .. require "phub.app.sql.claims".TABLES)
       cluster = testing.cluster { real = true, nodes = 1, timeout = MS,
         actors = { "spec/sql/app.lua", storage = storage == "PostgreSQL" and postgres.url or nil } }
       node = cluster[1]
@@ -116,7 +116,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
 
     it("is not complete while the database accepts no writes", function()
       local function clear()
-        return node:run(function() return require "phub.sql.erasure".clear("actors", { ["script:ida"] = true }) end)
+        return node:run(function() return require "phub.app.sql.erasure".clear("actors", { ["script:ida"] = true }) end)
       end
       local function set_read_only(value)
         postgres:sql("alter system set default_transaction_read_only = " .. value)

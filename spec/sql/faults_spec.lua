@@ -62,7 +62,7 @@ for _, route in ipairs { "directly", "through PgBouncer" } do
 
     setup(function()
       postgres = servers.postgres()
-      postgres:sql(SCHEMA .. "; create schema phub_sql;" .. require "phub.sql.claims".TABLES)
+      postgres:sql(SCHEMA .. "; create schema phub_sql;" .. require "phub.app.sql.claims".TABLES)
       bouncer = route ~= "directly" and
         servers.pgbouncer(postgres, "phub", "default_pool_size = 30\nserver_login_retry = 1")
       relay = new_relay { host = postgres.host, port = (bouncer or postgres).port }
@@ -104,7 +104,9 @@ for _, route in ipairs { "directly", "through PgBouncer" } do
         if results[1] then table.insert(placed, name) else assert.equal("sold_out", results[2]) end
       end
       if repair then repair() end
-      eventually(function() return cluster[2]:run(scripted.eval, 'return #require "phub.once".running() == 0') end, MS)
+      eventually(function()
+        return cluster[2]:run(scripted.eval, 'return #require "phub.app.once".running() == 0')
+      end, MS)
       cluster:settle()
       table.sort(placed)
       assert.equal(table.concat(placed, "\n"), postgres:sql "select name from orders order by 1")

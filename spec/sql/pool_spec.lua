@@ -36,7 +36,7 @@ describe("a pool", function()
 
   setup(function()
     site.open { logins = "host replication all samenet trust" }
-    sql("create schema phub_sql;" .. require "phub.sql.claims".TABLES .. [[create user app;
+    sql("create schema phub_sql;" .. require "phub.app.sql.claims".TABLES .. [[create user app;
       grant pg_read_all_data, pg_write_all_data to app; grant create on database postgres to app;
       alter user app set client_min_messages = error; create table orders (n int); create sequence attempts]])
   end)

@@ -219,7 +219,7 @@ describe("phub.sql", function()
     assert.matches("phub_sql.*permission denied", failure "return db:once(function() end)".message)
     local page <close> = assert(io.open "doc/api/sql.md")
     local statements = page:read "a":match "```sql\n(.-)```"
-    assert.matches(require "phub.sql.claims".TABLES, statements, 1, true)
+    assert.matches(require "phub.app.sql.claims".TABLES, statements, 1, true)
     postgres:sql(statements:gsub("to app", "to bob"), "restricted")
     assert.is_true((call "return db:once(function() end)"))
   end)
@@ -233,7 +233,7 @@ describe("phub.sql", function()
       call "db:once(function() end)"
       eventually(function() return sql(condition) == "t" end, MS)
     end
-    sql("create schema phub_sql;" .. require "phub.sql.claims".TABLES)
+    sql("create schema phub_sql;" .. require "phub.app.sql.claims".TABLES)
     sql "insert into phub_sql.once select n, n, '' from generate_series(1, 2500) n"
     prune_until "select began > 0 and prunable = 0 from phub_sql.horizon"
     assert.equal("2501", sql "select count(*) from phub_sql.once")

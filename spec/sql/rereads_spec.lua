@@ -38,7 +38,7 @@ describe("a suspended run", function()
   local function why() return cluster[1]:run(scripted.why) end
 
   local function is_suspended()
-    return cluster[1]:run(scripted.eval, 'return #require "phub.operator.stuck".children() > 0')
+    return cluster[1]:run(scripted.eval, 'return #require "phub.app.operator.stuck".children() > 0')
   end
 
   local function deploy(text)

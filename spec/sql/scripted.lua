@@ -33,7 +33,7 @@ end
 
 --- On a node: the status that `phub why` shows, as text.
 function scripted.why(name)
-  local status = require "phub.once".status(require "phub".get_pid("actors", "script:" .. (name or 1)))
+  local status = require "phub.app.once".status(require "phub".get_pid("actors", "script:" .. (name or 1)))
   return require "phub.json".encode(status)
 end
 

@@ -151,7 +151,7 @@ describe("a transaction", function()
     assert.equal('{"2024-07-01 02:00:00",NULL,"2020-01-01 00:00:00","1970-01-01 01:00:00"}|2024-07-01 02:00:00',
       sql "table times")
     assert.equal(1, #call 'return db:read("select from times where list @> $1", sql.array { sql.time(0) })')
-    local statements = require "phub.sql.statements"
+    local statements = require "phub.app.sql.statements"
     assert.equal(statements.digest(statements.new("a", '{"1970-01-01 00:00:00.000+00"}')),
       statements.digest(statements.new("a", statements.array { statements.time(0) })))
   end)

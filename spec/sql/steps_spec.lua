@@ -57,7 +57,7 @@ describe("steps of phub.sql", function()
   it("hides an error that a transaction's function has caught, also in a replay", function()
     assert.same({ true }, call [[
       local _, err = db:once(function() return pcall(error, "open sesame", 0) end)
-      return require "phub.once".is_caught_error(err)]]) -- a rehearsal that differed would fail the test
+      return require "phub.app.once".is_caught_error(err)]]) -- a rehearsal that differed would fail the test
   end)
 
   it("fails a method that raises after a read, a failed transaction or a step that only reads", function()
@@ -223,7 +223,7 @@ describe("steps of phub.sql", function()
       end,
       setup = function()
         local env = { OTEL_EXPORTER_OTLP_ENDPOINT = "http://collector.test/" }
-        require "phub.trace.settings".getenv = function(name) return env[name] end
+        require "phub.app.trace.settings".getenv = function(name) return env[name] end
         scripted.connect()
       end }
     call 'db:read("select", "secret") db:once(function() end, { name = "pay" })'

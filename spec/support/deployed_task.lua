@@ -20,7 +20,7 @@ function Job.tasks.run(job) %s end
 %s
 ]]
 
-local OLD_JOURNALS = 'require "phub.once.replay.journal".version = function() return 3 end '
+local OLD_JOURNALS = 'require "phub.app.once.replay.journal".version = function() return 3 end '
 
 local Task = {}
 Task.__index = Task

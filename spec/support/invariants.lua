@@ -1,7 +1,7 @@
 -- Checks the invariants of the exactly-once protocol (doc/dev/once_protocol.md) at each step of a simulated cluster.
 --
 -- The checker follows the cluster's trace (lua/src/testing/trace.h). It learns of writes and commits from the core, and
--- of messages from the primitives that lua/phub/once calls, so it trusts nothing that lua/phub/once keeps in memory.
+-- of messages from the primitives that lua/phub/app/once calls, so it trusts nothing that lua/phub/app/once keeps in memory.
 --
 -- A write establishes *facts*, each of which is a letter and a message id:
 --
@@ -71,7 +71,7 @@ local function trace_messages()
 end
 
 local function trace_keyed_replies()
-  local caller = require "phub.once.delivery.caller"
+  local caller = require "phub.app.once.delivery.caller"
   local call = caller.call
   function caller.call(hub_call, hub, target, message, options)
     local reply, err = call(hub_call, hub, target, message, options)
@@ -80,7 +80,7 @@ local function trace_keyed_replies()
     end
     return reply, err
   end
-  require "phub.once".call_with_key = caller.call
+  require "phub.app.once".call_with_key = caller.call
 end
 
 --- Call this first in the `setup` of each node.

@@ -34,7 +34,7 @@ function live.steer(node, field, value) node:run(function() package.loaded.probe
 --- The node of project/a, and another one. Nothing if it sleeps.
 function live.nodes(cluster)
   local name = cluster[1]:run(function()
-    local pid = require "phub.core".get_pid(require "phub.actor.base.registry".HUB, "project:a")
+    local pid = require "phub.core".get_pid(require "phub.app.actor.base.registry".HUB, "project:a")
     return pid and pid.node
   end)
   for i, node in ipairs(cluster) do

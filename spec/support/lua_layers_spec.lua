@@ -5,7 +5,7 @@ local os_process = require "spec.support.os_process"
 
 local UPWARDS = {
   'require "phub.gateway"',
-  "local function later() return require('phub.gateway.live.feed') end",
+  "local function later() return require('phub.app.gateway.live.feed') end",
   "require [[phub.gateway]]",
   'require "phub/gateway"',
   'require(\n"phub.gateway")',
@@ -41,43 +41,45 @@ describe("the check of the Lua layers", function()
   end
 
   it("refuses each way in which actors can use the gateway", function()
-    for _, text in ipairs(UPWARDS) do assert_refused("actor uses phub.gateway", "actor.lua", text) end
+    for _, text in ipairs(UPWARDS) do assert_refused("actor uses phub.gateway", "app/actor.lua", text) end
   end)
 
   it("refuses the module phub below its layer, and names the line", function()
-    assert_refused("once.lua:3: once uses phub,", "once.lua", '--[[\n]]\nrequire "phub"')
-    assert_refused("once.lua:1: once uses phub,", "once.lua", "return package.loaded.phub")
+    assert_refused("once.lua:3: once uses phub,", "app/once.lua", '--[[\n]]\nrequire "phub"')
+    assert_refused("once.lua:1: once uses phub,", "app/once.lua", "return package.loaded.phub")
   end)
 
   it("refuses every module of once but its entry", function()
-    assert_refused("instead of the entry module phub.once", "actor.lua", 'require "phub.once.base.run"')
-    assert.equal(0, (check("actor.lua", 'require "phub.once"')))
+    assert_refused("instead of the entry module phub.once", "app/actor.lua", 'require "phub.app.once.base.run"')
+    assert.equal(0, (check("app/actor.lua", 'require "phub.app.once"')))
   end)
 
   it("keeps the order of the folders inside a unit", function()
-    assert_refused("once/base uses phub.once.replay.notes", "once/base/a.lua", 'require "phub.once.replay.notes"')
-    assert_refused("actor/state uses phub.actor,", "actor/state/a.lua", 'require "phub.actor"')
-    assert_refused("gateway/live uses phub.gateway.call", "gateway/live/a.lua", 'require "phub.gateway.call"')
-    assert_refused("once/new is not in PARTS", "once/new/a.lua", "")
-    assert.equal(0, (check("once/replay/a.lua", 'require "phub.once.base.run"')))
+    assert_refused("once/base uses phub.once.replay.notes", "app/once/base/a.lua",
+      'require "phub.app.once.replay.notes"')
+    assert_refused("actor/state uses phub.actor,", "app/actor/state/a.lua", 'require "phub.actor"')
+    assert_refused("gateway/live uses phub.gateway.call", "app/gateway/live/a.lua", 'require "phub.app.gateway.call"')
+    assert_refused("once/new is not in PARTS", "app/once/new/a.lua", "")
+    assert.equal(0, (check("app/once/replay/a.lua", 'require "phub.app.once.base.run"')))
   end)
 
   it("keeps backups and the shared parts of the command below the subcommands", function()
     assert_refused("backup uses phub.command.base.print", "backup/client/a.lua", 'require "phub.command.base.print"')
     assert_refused("backup/format uses phub.backup.archive", "backup/format/a.lua", 'require "phub.backup.archive.a"')
-    assert_refused("command/base uses phub.command.each", "command/base/a.lua", 'require "phub.command.each"')
-    assert.equal(0, (check("command/each/a.lua", 'require "phub.command.base.print"')))
+    assert_refused("command/base uses phub.command.each", "command/base/a.lua", 'require "phub.app.command.each"')
+    assert.equal(0, (check("app/command/each/a.lua", 'require "phub.command.base.print"')))
   end)
 
   it("refuses a new use of the application layer by hubs, except at an entry point", function()
     local message = "which belongs to the application layer"
-    assert_refused(message, "backup/node/a.lua", 'require "phub.once"')
-    assert_refused(message, "command/a.lua", 'require "phub.command.serve"')
+    assert_refused(message, "backup/node/a.lua", 'require "phub.app.once"')
+    assert_refused(message, "command/a.lua", 'require "phub.app.command.serve"')
+    assert_refused(message, "testing/a.lua", 'require "phub.actor.types"')
     assert_refused(message, "testing/a.lua", 'return require "phub".actor')
-    assert.equal(0, (check("command/serve/a.lua", 'require "phub.actor"')))
-    assert.equal(0, (check("command/init.lua", 'require "phub.command.serve"')))
+    assert.equal(0, (check("app/command/serve/a.lua", 'require "phub.actor"')))
+    assert.equal(0, (check("command/init.lua", 'require "phub.app.command.serve"')))
     assert_refused(message, "command/a.lua", 'require "phub.app.command.ps"')
-    assert.equal(0, (check("app/command/a.lua", 'require "phub.command.serve"')))
+    assert.equal(0, (check("app/command/a.lua", 'require "phub.app.command.serve"')))
     assert_refused("testing uses phub.command.ps", "app/testing/a.lua", 'require "phub.app.command.ps"')
     assert_refused("but is no entry point", "command/a.lua", 'require "phub.internal.application_layer"')
     assert.equal(0, (check("command/init.lua", 'require "phub.internal.application_layer"')))
@@ -85,19 +87,19 @@ describe("the check of the Lua layers", function()
 
   it("keeps the binding's second table to the application layer", function()
     assert_refused("which belongs to the application layer", "hub/a.lua", 'require "phub.app.core"')
-    assert_refused("curl_open is a function of phub.app.core", "http/a.lua", 'require "phub.core".curl_open()')
-    assert_refused("curl_open is a function of", "http/a.lua", 'local core = require "phub.core" core.curl_open()')
-    assert.equal(0, (check("http/a.lua", 'local core = require "phub.app.core" core.curl_open(core.now())')))
+    assert_refused("curl_open is a function of phub.app.core", "app/http/a.lua", 'require "phub.core".curl_open()')
+    assert_refused("curl_open is a function of", "app/http/a.lua", 'local core = require "phub.core" core.curl_open()')
+    assert.equal(0, (check("app/http/a.lua", 'local core = require "phub.app.core" core.curl_open(core.now())')))
   end)
 
   it("refuses what it cannot place", function()
     assert_refused("new is not in LAYERS", "new.lua", "")
-    assert_refused("phub.new, which is not in LAYERS", "actor.lua", 'require "phub.new"')
-    assert_refused("which is not in LAYERS", "actor.lua", 'require("phub." .. "gateway")')
+    assert_refused("phub.new, which is not in LAYERS", "app/actor.lua", 'require "phub.new"')
+    assert_refused("which is not in LAYERS", "app/actor.lua", 'require("phub." .. "gateway")')
   end)
 
   it("accepts lower layers, comments and other strings", function()
-    assert.same({ 0, "Lua layers: 1 files, 0 problems\n" }, { check("actor.lua", [==[
+    assert.same({ 0, "Lua layers: 1 files, 0 problems\n" }, { check("app/actor.lua", [==[
       local phub, once = require "phub", require("phub.hub." .. "rows") -- require "phub.gateway"
       --[[
         require "phub.gateway" ]]

@@ -38,7 +38,8 @@ return function(port, tree)
       }))
     else
       process = gateway.javascript("--experimental-websocket", "spec/gateway/meeting_client.mjs",
-        tree .. "/lua/phub/gateway/client/client.js", kind, "http://127.0.0.1:" .. port, kind, websocket.token(kind))
+        tree .. "/lua/phub/app/gateway/client/client.js", kind, "http://127.0.0.1:" .. port, kind,
+          websocket.token(kind))
     end
     clients[i] = setmetatable({ kind = kind, user = kind, process = process, makers = {} }, Client)
   end

@@ -45,7 +45,7 @@ gateway.route("POST /flood", function(request)
   return { status = 200 }
 end)
 
-gateway.route("GET /observers", function() return { json = #require "phub.actor.observe.observers".list } end)
+gateway.route("GET /observers", function() return { json = #require "phub.app.actor.observe.observers".list } end)
 
 gateway.route("POST /hooks/{name}", function(request)
   return { status = 200, json = assert(Account(request.params.name):add(tonumber(request.body))) }

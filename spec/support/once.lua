@@ -67,20 +67,20 @@ end
 
 -- ---- In the test
 
---- The change to lua/phub/once under which clusters are started: { module, old text, new text }.
+--- The change to lua/phub/app/once under which clusters are started: { module, old text, new text }.
 once.breakage = nil
 
 --- The source of a module with that change, for `once.preload`.
 function once.broken_source(breakage)
   local name, old, new = table.unpack(breakage)
-  local path = assert(package.searchpath("phub.once." .. name, package.path))
+  local path = assert(package.searchpath("phub.app.once." .. name, package.path))
   local file <close> = assert(io.open(path))
   local source = file:read "a"
   local first, last = source:find(old, 1, true)
   assert(first and not source:find(old, last + 1, true), ("%s does not have this text once: %s"):format(path, old))
   source = source:sub(1, first - 1) .. new .. source:sub(last + 1)
   assert(load(source))
-  return { name = "phub.once." .. name, path = path, source = source }
+  return { name = "phub.app.once." .. name, path = path, source = source }
 end
 
 function once.check_breakage(breakage) once.broken_source(breakage) end
@@ -134,7 +134,7 @@ function Cluster:why(id)
   end)
   for _, node in ipairs(self) do
     if node.name == holder then
-      return node:run(function() return require "phub.operator.stuck".status(phub.get_pid("h", id)) or {} end), text
+      return node:run(function() return require "phub.app.operator.stuck".status(phub.get_pid("h", id)) or {} end), text
     end
   end
   return text and {}, text

@@ -2,7 +2,7 @@
 local once = require "spec.support.once"
 
 --- Takes busted's functions, and returns rule(title, breakages, scenario).
---- breakages: by name, { module of lua/phub/once, its text, the text that breaks the rule }
+--- breakages: by name, { module of lua/phub/app/once, its text, the text that breaks the rule }
 return function(it, assert)
   return function(title, breakages, scenario)
     it(title, scenario)

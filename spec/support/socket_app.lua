@@ -2,8 +2,8 @@
 local actor = require "phub.actor"
 local process = require "phub.process"
 
-require "phub.gateway.websocket.connection".pong_ms = 60000
-require "phub.gateway.websocket.session".token_ms = 60000
+require "phub.app.gateway.websocket.connection".pong_ms = 60000
+require "phub.app.gateway.websocket.session".token_ms = 60000
 
 dofile "spec/support/served.lua"
 

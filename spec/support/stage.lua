@@ -46,7 +46,7 @@ end
 --- The committed state of a puppet, or false.
 function Stage:state(name)
   return self.node:run(function()
-    local state = require "phub.actor.state.states".read(require "phub.actor.base.registry".get "puppet",
+    local state = require "phub.app.actor.state.states".read(require "phub.app.actor.base.registry".get "puppet",
       name or "p", 5000)
     return state and setmetatable(state, nil)
   end)

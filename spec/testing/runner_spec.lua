@@ -77,7 +77,7 @@ describe("a test", function()
       for name, module in next, package.loaded do before[name] = module end
       for i = 1, 6 do
         require "phub.actor"
-        if i <= 3 then copies[package.loaded["phub.once"] ] = true end
+        if i <= 3 then copies[package.loaded["phub.app.once"] ] = true end
         for name in next, package.loaded do package.loaded[name] = before[name] end
       end
       for _ = 1, 4 do collectgarbage() end

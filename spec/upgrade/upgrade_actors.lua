@@ -19,11 +19,12 @@ local TRACED = { OTEL_EXPORTER_OTLP_ENDPOINT = "http://collector.test", OTEL_BSP
 local NODES, CLIENT, CALLERS, WAIT_MS = 3, 4, 8, 90000
 
 local START = [[
-  package.loaded["phub.http.transport"] = { send = function(request)
+  package.loaded["phub.app.http.transport"] = { send = function(request)
     has_exported = has_exported or request.url:find "/v1/traces$" ~= nil
     phub.process.sleep(10)
     return { status = 200, headers = {}, body = request.url }
   end }
+  package.loaded["phub.http.transport"] = package.loaded["phub.app.http.transport"] -- up to 0.9.0
   local actor, http = require "phub.actor", require "phub.http"
   Account = actor("account", { state = { paid = 0, received = 0, notified = 0, rung = 0 } })
   function Account:pay(to)

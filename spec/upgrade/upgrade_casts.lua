@@ -113,7 +113,8 @@ local function move_during_batch(side)
   call("source", side, "send", 40, 3)
   eventually(function() return nodes[2]:eval "return IS_HELD" end, WAIT_MS)
   local is_in_batch = nodes[2]:eval(
-    "return require 'phub.once'.instance_of(phub.get_pid('actors', ...)).running_batch ~= nil", "sink:" .. side)
+    "return require 'spec.support.app_module' 'once'.instance_of(phub.get_pid('actors', ...)).running_batch ~= nil",
+    "sink:" .. side)
   assert(is_in_batch, "the casts have gone singly")
   if side == "source" then
     move("source:source", 3)
@@ -143,7 +144,7 @@ end, debug.traceback)
 for _, node in ipairs(c:live()) do node:kill() end
 for _, node in ipairs(c) do
   local log = logs.without_slowness(node.process.errors)
-  err = err or log:match "[^\n]*phub/once/[^\n]*" or log:match "[^\n]* a cast to [^\n]*"
+  err = err or log:match "[^\n]*phub/[a-z/]*once/[^\n]*" or log:match "[^\n]* a cast to [^\n]*"
   if not ok then io.stderr:write(node.name, ":\n", log:sub(-2000), "\n") end
 end
 folders.remove()

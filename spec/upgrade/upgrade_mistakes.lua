@@ -15,7 +15,7 @@ folders.write(app, ([[
   local actor = phub.actor
   local Job = actor("job", { state = { ticks = 0 }, rows = { plain = {}, chat = { keep = 10 } }, reads = { "get" },
     public = { begin = "", get = "", try = "", plan = "" } })
-  local format = require "phub.rows.format"
+  local format = require "spec.support.app_module" "rows.format"
   format.MAX_ROWS = 10
 
   local MISTAKES = {

@@ -4,7 +4,7 @@ local core = require "phub.core"
 local entries = require "spec.year.entries"
 local http = require "phub.http"
 local passes = require "spec.year.world.passes"
-local segments = require "phub.once.delivery.segments"
+local segments = require "phub.app.once.delivery.segments"
 
 local application = {}
 

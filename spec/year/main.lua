@@ -5,7 +5,7 @@ local first_seed = require "spec.support.seed"
 local Life = require "spec.year.life"
 local Meetings = require "spec.year.meetings"
 local plan = require "spec.year.plan"
-local shrink = require "phub.testing.shrink"
+local shrink = require "phub.app.testing.shrink"
 local workspace = require "spec.year.world.workspace"
 
 local LEAST_SEEDS_FOR_PAIRS = 10 -- with fewer lives, most pairs cannot meet

@@ -9,7 +9,7 @@ local losses = require "spec.year.checks.losses"
 local Meetings = require "spec.year.meetings"
 local plan = require "spec.year.plan"
 local seed = require "spec.support.seed"
-local shrink = require "phub.testing.shrink"
+local shrink = require "phub.app.testing.shrink"
 local workspace = require "spec.year.world.workspace"
 
 local event = { check_of = function(_, _, condition, rule, ...) assert(condition, rule:format(...)) end }

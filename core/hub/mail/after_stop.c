@@ -4,7 +4,7 @@
  * is routed as if it had just been sent.
  *
  * A child with exactly_once needs its messages to finish its work after a stop, and passes the
- * others on to its successor (lua/phub/once/delivery/succession.lua). */
+ * others on to its successor (lua/phub/app/once/delivery/succession.lua). */
 #include "hub/internal.h"
 
 bool ph_hub_awaits_stop(ph_hub *h, const char *id, size_t n) {

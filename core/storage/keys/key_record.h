@@ -1,5 +1,5 @@
 /* What C needs to know of the record of an idempotency key, and of its entry in a segment.
- * lua/phub/once/delivery/keys.lua writes the records. */
+ * lua/phub/app/once/delivery/keys.lua writes the records. */
 #ifndef LPH_KEY_RECORD_H
 #define LPH_KEY_RECORD_H
 

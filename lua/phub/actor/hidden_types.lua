@@ -1,5 +1,1 @@
--- The start function of each hidden actor type, by the type's name. Stored specs name this module.
----@type table<string, fun(): phub.pid?, any>
-local hidden_types = {}
-
-return hidden_types
+return require "phub.app.actor.hidden_types" -- stored child specs have this file's name, so it stays for ever

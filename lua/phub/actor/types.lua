@@ -1,6 +1,1 @@
--- The start function of each declared actor type, by the type's name. Stored specs name this module, and
--- core/hub/base/fields.c recognises actors by it.
----@type table<string, fun(): phub.pid?, any>
-local types = {}
-
-return types
+return require "phub.app.actor.types" -- stored child specs have this file's name, so it stays for ever

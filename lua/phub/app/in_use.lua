@@ -1,4 +1,4 @@
--- What the program uses of the application layer. Each part enters itself here, so that phub.operator and phub.find can
+-- What the program uses of the application layer. Each part enters itself here, so that phub.app.operator and phub.app.find can
 -- consult it without loading it.
 
 --- Makes `self` of a packed state, for reading. False if the actor does not exist.

@@ -54,6 +54,6 @@ local fields ---@type table?
 
 ---@type phub.inspect.extension
 return setmetatable({}, { __index = function(_, name)
-  fields = fields or application_layer.load "phub.operator" or HUBS_ALONE
+  fields = fields or application_layer.load "phub.app.operator" or HUBS_ALONE
   return fields[name]
 end })

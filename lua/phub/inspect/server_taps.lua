@@ -98,7 +98,7 @@ function Callback:returned(first, second, state)
   return self:finish("ok", nil, reply)
 end
 
---- For the callbacks that phub.once runs.
+--- For the callbacks that phub.app.once runs.
 ---@param run phub.once.run
 ---@param failure? any
 function Callback:ran(run, failure)

@@ -15,10 +15,12 @@ local causes = {}
 
 local ERROR_BYTES = 300
 
--- Lua shortens long paths at their beginning.
+-- Lua shortens long paths at their beginning. In the errors that 0.9.0 has stored, no path has the folder `app`.
 local function is_phub(file)
   local path = file:match "^.*(phub/.*)%.lua$"
-  return path ~= nil and package.loaded[path:gsub("/init$", ""):gsub("/", ".")] ~= nil
+  if not path then return false end
+  local name = path:gsub("/init$", ""):gsub("/", ".")
+  return package.loaded[name] ~= nil or package.loaded[name:gsub("^phub", "phub.app")] ~= nil
 end
 
 local function place_in(text)

@@ -1,4 +1,4 @@
--- What unusual results of callbacks that may return a new state mean. lua/src/process/server.c and phub.once ask here.
+-- What unusual results of callbacks that may return a new state mean. lua/src/process/server.c and phub.app.once ask here.
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 local refusal = require "phub.internal.refusal"

@@ -12,7 +12,7 @@ local DEFAULT_MS = 5000
 ---@type fun(node: string, dest: phub.pid|string, ms: number): phub.pid?, phub.error?
 function server_state.ask_node(node) return nil, core.error("noconnection", node .. " is not in view") end
 
---- Raises if the calling code must not read a state. phub.once replaces it.
+--- Raises if the calling code must not read a state. phub.app.once replaces it.
 function server_state.check_caller() end
 
 --- The gen_server of this node with that pid or name.

@@ -1,11 +1,11 @@
 #include "app/app.h"
 
-#include "find/find.h"
-#include "gateway/gateway.h"
-#include "hubs/once.h"
-#include "io/curl.h"
-#include "io/http_text.h"
-#include "io/sql_connection.h"
+#include "app/find/find.h"
+#include "app/gateway/gateway.h"
+#include "app/hubs/once.h"
+#include "app/io/curl.h"
+#include "app/io/http_text.h"
+#include "app/io/sql_connection.h"
 
 void lph_app_open(lph_ctx *ctx, lua_State *L) {
   lua_newtable(L);

@@ -1,4 +1,5 @@
-/* Passes the scheduler's calls on to lua/phub/once, whose modules are loaded when first needed. */
+/* Passes the scheduler's calls on to lua/phub/app/once, whose modules are loaded when first needed.
+ */
 #include "app/app.h"
 #include "hub/host/hub.h"
 #include "hub/host/once.h"
@@ -70,7 +71,7 @@ static bool push_request(lph_proc *lp, lua_State *L, ph_msg *m, int value) {
 static int push_dispatch(lua_State *L, lph_task *t, int module, int state, int value) {
   enum { ARGUMENTS = 9 };
   ph_msg *m = t->request;
-  push_function(L, "phub.once", "dispatch");
+  push_function(L, "phub.app.once", "dispatch");
   lua_pushstring(L, name_of(m));
   lua_pushvalue(L, module);
   lua_pushvalue(L, state);
@@ -95,7 +96,7 @@ static int push_dispatch(lua_State *L, lph_task *t, int module, int state, int v
 
 static int push_interruption(lua_State *L, lph_task *t) {
   t->proc->intercepted = false;
-  push_function(L, "phub.once", "interrupted");
+  push_function(L, "phub.app.once", "interrupted");
   lph_unpack_bytes(t->ctx, L, t->stop);
   ph_bytes_unref(t->ctx->env, t->stop);
   t->stop = NULL;
@@ -123,7 +124,7 @@ static int returned(lua_State *L, int status, lua_KContext k) {
 
 static int intercept(lua_State *L, const char *name, lua_CFunction f) {
   int nargs = lua_gettop(L);
-  push_function(L, "phub.once.effects.intercept", name);
+  push_function(L, "phub.app.once.effects.intercept", name);
   f ? lph_pushfunction(lph_get(L), L, f) : lua_pushnil(L);
   lua_rotate(L, 1, 2);
   lua_callk(L, nargs + 1, LUA_MULTRET, 0, returned);
@@ -137,7 +138,7 @@ static void explain_timeout(lua_State *L, const ph_hub *h, int child) {
   const char *id = ph_hub_id(h, &n);
   int err = lua_gettop(L);
   if (lua_checkstack(L, 6) && lua_getfield(L, LUA_REGISTRYINDEX, LUA_LOADED_TABLE) == LUA_TTABLE &&
-      lua_getfield(L, -1, "phub.once.suspensions") == LUA_TTABLE) {
+      lua_getfield(L, -1, "phub.app.once.suspensions") == LUA_TTABLE) {
     lua_getfield(L, -1, "explain");
     lua_pushvalue(L, err);
     lua_pushlstring(L, id, n);

@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "app/app.h"
+#include "app/hubs/once.h"
 #include "hubs/hubs.h"
-#include "hubs/once.h"
 #include "hubs/rows.h"
 #include "values/values.h"
 #include "wire/writer.h"
 
-/* See lua/phub/rows/format.lua. */
+/* See lua/phub/app/rows/format.lua. */
 enum { STRING_KEY = 's', INTEGER_KEY = 'i', INTEGER_BYTES = 8 };
 
 /* ---- Keys */

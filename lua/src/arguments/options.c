@@ -186,7 +186,8 @@ static bool read_start_option(lua_State *L, lph_options *o, const char *key, int
   return true;
 }
 
-/* lua/phub/once/effects/starts_and_stops.lua adds this option to the starts and stops of a journal.
+/* lua/phub/app/once/effects/starts_and_stops.lua adds this option to the starts and stops of a
+ * journal.
  */
 static void read_journal(lua_State *L, lph_options *o, int slot) {
   lua_getfield(L, -1, "is_repetition");

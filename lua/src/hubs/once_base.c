@@ -15,7 +15,7 @@ const char *lph_once_refuses_hub(lph_ctx *ctx, ph_hub *h) {
   return "exactly_once needs a hub with a quorum strategy or with PostgreSQL as its storage";
 }
 
-/* The names are those of lua/phub/once/base/instance.lua. */
+/* The names are those of lua/phub/app/once/base/instance.lua. */
 const char *lph_once_refuses_replacement(const ph_bytes *saved) {
   ph_reader r;
   ph_token key;

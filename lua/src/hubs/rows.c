@@ -6,7 +6,7 @@
 #include "hubs/hubs.h"
 #include "values/values.h"
 
-/* See lua/phub/rows/format.lua. */
+/* See lua/phub/app/rows/format.lua. */
 enum { INCARNATION = 'I', SUMMARY = 'W', ROW = 'w' };
 
 /* ---- Order */

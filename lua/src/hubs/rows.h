@@ -1,5 +1,5 @@
-/* The order of the rows of actors, and rows in saved states. lua/phub/rows/format.lua defines the
- * names of their records. */
+/* The order of the rows of actors, and rows in saved states. lua/phub/app/rows/format.lua defines
+ * the names of their records. */
 #ifndef LPH_HUBS_ROWS_H
 #define LPH_HUBS_ROWS_H
 

@@ -79,7 +79,7 @@ static int fail(lua_State *L, const char *code, const char *message) {
 
 static const char null_rule_key = 0;
 
-/* See lua/phub/once/replay/json_nulls.lua. */
+/* See lua/phub/app/once/replay/json_nulls.lua. */
 static bool keeps_nulls(lph_ctx *ctx, lua_State *L, bool is_decoding) {
   bool keeps = true;
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &null_rule_key) == LUA_TFUNCTION) {

@@ -30,7 +30,7 @@ static lua_State *getco(lua_State *L) {
 
 static const char catch_observer_key = 0;
 
-/* Shows the error on the top to lua/phub/once/replay/caught.lua, if a callback or a reader is
+/* Shows the error on the top to lua/phub/app/once/replay/caught.lua, if a callback or a reader is
  * catching it. A lack of memory or stack there must not replace the error [-0, +0]. */
 static void report_catch(lua_State *L, const lph_ctx *ctx) {
   if (!ctx->has_once || ctx->closing || !lph_is_intercepted(ctx) || !lua_checkstack(L, 2)) return;

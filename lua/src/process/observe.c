@@ -41,7 +41,7 @@ int lph_tap_callback(lua_State *L, const lph_task *t, int nargs) {
   lph_ctx *ctx = t->ctx;
   int callback = lua_gettop(L) - nargs;
   if (t->dispatched || !lua_checkstack(L, 4))
-    return nargs; /* phub.once reports its own callbacks */
+    return nargs; /* phub.app.once reports its own callbacks */
   if (nargs >= 2 && lph_is_envelope(ctx, L, callback + 2)) return nargs;
   lph_slot_push(ctx, L, ctx->taps);
   bool is_wanted = has_tapped_name(L, t->proc->p) || is_tapped(L, t->proc->p);

@@ -25,8 +25,8 @@ typedef struct lph_once_handler {
   /* A server that may become a child with `exactly_once` keeps the argument of `init`, which is at
    * idx, for a new state after its end. Never raises. PH_ENOMEM. Only if lph_ctx.has_once. */
   int (*keep_args)(lua_State *L, lph_proc *lp, int idx);
-  /* Calls the function `name` of phub.once.effects.intercept with f, followed by the arguments. As
-   * lph_wait. */
+  /* Calls the function `name` of phub.app.once.effects.intercept with f, followed by the arguments.
+   * As lph_wait. */
   int (*intercept)(lua_State *L, const char *name, lua_CFunction f);
   /* May add to the timeout on the top. The id of the called child is at the index `child`. */
   void (*explain_timeout)(lua_State *L, const struct ph_hub *h, int child);

@@ -1,5 +1,5 @@
 /* The results of callbacks that may return a new state, where they need a closer look. Their rules
- * are in lua/phub/internal/server_results.lua, which phub.once follows too. */
+ * are in lua/phub/internal/server_results.lua, which phub.app.once follows too. */
 #ifndef LPH_RESULTS_H
 #define LPH_RESULTS_H
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "io/link_local.h"
+#include "app/io/link_local.h"
 
 static bool is_link_local(const char *text) {
   struct sockaddr_in ipv4 = {.sin_family = AF_INET};

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "io/link_local.h"
+#include "app/io/link_local.h"
 
 int luaopen_phub_core(lua_State *L);
 

@@ -11,7 +11,7 @@
 bool lph_shows_values(lua_State *L);
 
 /* The same for errors whose texts a replay must get again. Calls Lua in a callback
- * with a journal: see lua/phub/once/replay/error_quoting.lua. */
+ * with a journal: see lua/phub/app/once/replay/error_quoting.lua. */
 bool lph_errors_quote(lua_State *L);
 
 /* The value at idx, as in "a string". Allocates nothing. */

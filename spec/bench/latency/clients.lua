@@ -2,7 +2,7 @@
 --
 -- A request is { type, method, name =, to =, lifetime = }. By default caller i uses the account 2i + 1 or a new order,
 -- and passes the account 2i as the target.
-local gateway = require "phub.testing.gateway"
+local gateway = require "phub.app.testing.gateway"
 local phub = require "phub"
 
 local clients = {}

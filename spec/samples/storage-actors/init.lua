@@ -3,11 +3,12 @@
 --   lua5.4 -e 'require "spec.samples.storage-actors".write "FOLDER"'     with the release that is to write one
 local sample = { is_fixed = false, sent = {} }
 
-package.loaded["phub.http.transport"] = { send = function(request)
+package.loaded["phub.app.http.transport"] = { send = function(request)
   table.insert(sample.sent, request.url)
   if request.url:find "mail" and not sample.is_fixed then return nil, "timeout", "no response" end
   return { status = 200, headers = {}, body = request.url }
 end }
+package.loaded["phub.http.transport"] = package.loaded["phub.app.http.transport"] -- up to 0.9.0
 
 local actor = require "phub.actor"
 local http = require "phub.http"

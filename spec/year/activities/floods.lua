@@ -1,7 +1,7 @@
 -- Outboxes that fill, in lives whose limits are a few casts. A ring of pumps passes numbered drops on, while callers
 -- add their own. Every drop has to arrive, once and in order, so each queue has to drain.
 local actor = require "phub.actor"
-local backlog = require "phub.once.delivery.backlog"
+local backlog = require "phub.app.once.delivery.backlog"
 local process = require "phub.process"
 local work = require "spec.year.activities.work"
 

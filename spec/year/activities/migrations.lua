@@ -36,7 +36,7 @@ local function declare(app)
 end
 
 local function get_view(name)
-  local response = require "phub.testing.gateway".answer { path = "/profile/" .. name, backend = true }
+  local response = require "phub.app.testing.gateway".answer { path = "/profile/" .. name, backend = true }
   if response.status ~= 200 then return nil, response.body end
   return { is_right = response.json.is_right, writes = response.json.writes }
 end

@@ -16,7 +16,7 @@ local breakages = {}
 breakages.all = {
   {
     name = "cast_without_receipt", -- a method that only casts counts as a read
-    file = "phub/once/commit.lua",
+    file = "phub/app/once/commit.lua",
     right = "run.casts[1] or run.held[1]",
     wrong = "run.held[1]",
     entry = "relays",
@@ -24,7 +24,7 @@ breakages.all = {
   },
   {
     name = "limit_fails_accepted_work", -- a full outbox refuses the casts of every method
-    file = "phub/once/delivery/backpressure.lua",
+    file = "phub/app/once/delivery/backpressure.lua",
     right = " or not is_from_outside(run.message) then",
     wrong = " then",
     entry = "full outboxes",
@@ -32,7 +32,7 @@ breakages.all = {
   },
   {
     name = "replay_skips_patch", -- what a step has changed is lost in a crash
-    file = "phub/once/effects/actions.lua",
+    file = "phub/app/once/effects/actions.lua",
     right = "if outcome.patch then",
     wrong = "if false then",
     entry = "steps",
@@ -40,7 +40,7 @@ breakages.all = {
   },
   {
     name = "key_stores_full_outbox", -- a repetition gets the refusal again
-    file = "phub/once/failure.lua",
+    file = "phub/app/once/failure.lua",
     right = " and err == run.outbox_refusal then",
     wrong = " and false then",
     entry = "full outboxes",
@@ -48,7 +48,7 @@ breakages.all = {
   },
   {
     name = "pause_closes_cycle", -- the queues of a ring wait for each other
-    file = "phub/once/delivery/backpressure.lua",
+    file = "phub/app/once/delivery/backpressure.lua",
     right = "deadlock.is_queue_in_cycle(self, pause.queue)",
     wrong = "false",
     entry = "full outboxes",
@@ -56,7 +56,7 @@ breakages.all = {
   },
   {
     name = "calls_in_turn_keep_failure", -- code that stops at a failed call of a group does not repeat it
-    file = "phub/once/replay/retries.lua",
+    file = "phub/app/once/replay/retries.lua",
     right = "failure_within_group(list, number, run) end",
     wrong = "nil end",
     entry = "calls at once or in turn",
@@ -64,7 +64,7 @@ breakages.all = {
   },
   {
     name = "reader_lists_uncommitted_rows", -- a method changes the index of the saved rows
-    file = "phub/rows/transaction.lua",
+    file = "phub/app/rows/transaction.lua",
     right = "c.index:clone()",
     wrong = "c.index",
     entry = "readers of rows",
@@ -72,7 +72,7 @@ breakages.all = {
   },
   {
     name = "result_of_unjudged_state", -- `allow` has judged only the state before the batch
-    file = "phub/gateway/live/watched_reader.lua",
+    file = "phub/app/gateway/live/watched_reader.lua",
     right = "result.revision == self.revision",
     wrong = "result.revision",
     entry = "live readers",
@@ -80,7 +80,7 @@ breakages.all = {
   },
   {
     name = "replay_counts_from_clock", -- its timers are late by the time of the suspension
-    file = "phub/once/effects/timers.lua",
+    file = "phub/app/once/effects/timers.lua",
     right = "first = ms - lag_of(self)",
     wrong = "first = ms",
     entry = "due times",
@@ -88,7 +88,7 @@ breakages.all = {
   },
   {
     name = "cron_repeats_after_clock_step", -- the next time follows from the clock alone
-    file = "phub/actor/timers/schedules.lua",
+    file = "phub/app/actor/timers/schedules.lua",
     right = "math.max(now, due)",
     wrong = "now",
     entry = "cron with clock steps",
@@ -96,7 +96,7 @@ breakages.all = {
   },
   {
     name = "batch_answered_before_commit", -- the sender forgets casts that the target can still lose
-    file = "phub/once/delivery/batches.lua",
+    file = "phub/app/once/delivery/batches.lua",
     right = "core.server_reply(caller,",
     wrong = 'require "phub.app.core".once_answer(caller,',
     entry = "stalled commits",
@@ -104,7 +104,7 @@ breakages.all = {
   },
   {
     name = "cast_passes_fence", -- a task casts to its owner as to any actor
-    file = "phub/actor/calls.lua",
+    file = "phub/app/actor/calls.lua",
     right = "if job then return fence.cast(job, message) end",
     wrong = "",
     entry = "fences",

@@ -29,7 +29,7 @@ local function find_copies(event)
 end
 
 local function has_view(wallet)
-  local response = require "phub.testing.gateway".answer { path = "/wallet/" .. wallet, backend = true }
+  local response = require "phub.app.testing.gateway".answer { path = "/wallet/" .. wallet, backend = true }
   return response.status == 200 or response.status == 404, response.body
 end
 

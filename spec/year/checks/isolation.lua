@@ -5,7 +5,7 @@ local isolation = {}
 local READ_AFTER_MS = 50
 
 local function get_view(account)
-  local response = require "phub.testing.gateway".answer { path = "/account/" .. account, backend = true }
+  local response = require "phub.app.testing.gateway".answer { path = "/account/" .. account, backend = true }
   if response.status == 404 then return {} end
   if response.status ~= 200 then return nil, response.body end
   return { table.unpack(response.json.log) }

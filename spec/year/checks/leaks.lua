@@ -13,7 +13,7 @@ local COMMON_LETTER = "e" -- of the field names in states, journals and clocks
 -- `phub ps` would omit the types whose actors all sleep in the database.
 local function list_types()
   local names = {}
-  for i, def in ipairs(require "phub.actor.base.registry".all()) do names[i] = def.name end
+  for i, def in ipairs(require "phub.app.actor.base.registry".all()) do names[i] = def.name end
   return names
 end
 

@@ -59,7 +59,8 @@ local function main(name, words, kill_ms)
   local code = require "phub.command".main(words) or 0
   phub.node.stop()
   for module in pairs(package.loaded) do
-    if module:find "^phub%.command" then package.loaded[module] = nil end -- these remember their cluster
+    local is_command = module:find "^phub%.command" or module:find "^phub%.app%.command"
+    if is_command then package.loaded[module] = nil end -- these remember their cluster
   end
   return { code = code, stdout = table.concat(stdout), text = table.concat(stdout) .. table.concat(stderr) }
 end

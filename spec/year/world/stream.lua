@@ -12,12 +12,12 @@ local WAIT_MS = 5000
 local Stream = {}
 Stream.__index = Stream
 
-local function open(number, options) return require "phub.testing.watch".open(number, options) == nil end
+local function open(number, options) return require "phub.app.testing.watch".open(number, options) == nil end
 
-local function collect(number, ms) return { require "phub.testing.watch".collect(number, ms) } end
+local function collect(number, ms) return { require "phub.app.testing.watch".collect(number, ms) } end
 
 local function close(number)
-  require "phub.testing.watch".close(number)
+  require "phub.app.testing.watch".close(number)
   return true
 end
 

@@ -1,6 +1,6 @@
 -- What `phub ps` shows of suspended children and deleted actors.
 local command = require "phub.command"
-local suspended = require "phub.command.suspended"
+local suspended = require "phub.app.command.suspended"
 
 local ps = {}
 

@@ -2,7 +2,7 @@
 local core = require "phub.core"
 local is_deleted = require "phub.app.command.deleted"
 local out = require "phub.command.base.print"
-local stuck = require "phub.operator.stuck"
+local stuck = require "phub.app.operator.stuck"
 
 local why = {}
 

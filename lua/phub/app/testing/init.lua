@@ -9,7 +9,7 @@ local methods = require "phub.app.testing.methods"
 local function open(cluster)
   local options = cluster.options
   if not options.actors then return end
-  cluster.actors = require "phub.testing.actors".new(options.actors, options.nodes, options.real)
+  cluster.actors = require "phub.app.testing.actors".new(options.actors, options.nodes, options.real)
   if options.backup then cluster.actors:restore(options.backup, options.nodes) end
   options.backup = nil -- it may be large
 end
@@ -36,10 +36,10 @@ end
 
 ---@param cluster table
 local function answer(cluster)
-  if cluster.options.sql then require "phub.testing.sql".answer(cluster) end
+  if cluster.options.sql then require "phub.app.testing.sql".answer(cluster) end
   for number = 1, cluster.options.rehearse and #cluster or 0 do check_rehearsals(cluster.world, number) end
   for number = 1, cluster.options.http and #cluster or 0 do
-    require "phub.testing.http".answer(cluster.world, number, cluster.options.http)
+    require "phub.app.testing.http".answer(cluster.world, number, cluster.options.http)
   end
 end
 
@@ -51,8 +51,8 @@ end
 -- ---- on a node -------------------------------------------------------------------------------------------------------
 
 local function simulate()
-  package.preload["phub.sql.postgres"] = function() return require "phub.testing.sql".postgres end
-  require "phub.trace.settings".getenv = function() end -- the test's own variables make no node export spans
+  package.preload["phub.app.sql.postgres"] = function() return require "phub.app.testing.sql".postgres end
+  require "phub.app.trace.settings".getenv = function() end -- the test's own variables make no node export spans
 end
 
 ---@param agent table
@@ -61,12 +61,12 @@ end
 local function extend_agent(agent, log, halt)
   local differences = {} -- that rehearsals have found
 
-  function agent.intercept_http() require "phub.testing.http".intercept(agent, halt) end
+  function agent.intercept_http() require "phub.app.testing.http".intercept(agent, halt) end
 
-  function agent.intercept_sql() require "phub.testing.sql".intercept(agent, halt) end
+  function agent.intercept_sql() require "phub.app.testing.sql".intercept(agent, halt) end
 
   function agent.rehearse()
-    require "phub.once".enable_rehearsals(function(text)
+    require "phub.app.once".enable_rehearsals(function(text)
       log(text)
       differences[#differences + 1] = text
       halt()
@@ -100,5 +100,5 @@ return {
   simulate = simulate,
   extend_agent = extend_agent,
   name_of = name_of,
-  find = function(name) return require "phub.actor"(name) end,
+  find = function(name) return require "phub.app.actor"(name) end,
 }

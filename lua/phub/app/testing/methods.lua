@@ -17,9 +17,9 @@ local Cluster = {}
 ---@param script phub.simulation.script
 function testing.replay(script)
   if type(script) ~= "table" then schema.argerror(1, "replay", "table", script) end
-  local problem = require "phub.testing.simulation.scripts".check(script)
+  local problem = require "phub.app.testing.simulation.scripts".check(script)
   if problem then error(("bad argument #1 to 'replay' (%s)"):format(problem), 2) end
-  local found = require "phub.testing.simulation.findings".replay(script)
+  local found = require "phub.app.testing.simulation.findings".replay(script)
   if found then error(found, 2) end
 end
 
@@ -28,10 +28,10 @@ end
 ---@return phub.testing.gateway_response
 function Node:request(request)
   if type(request) ~= "table" then schema.argerror(1, "request", "table", request) end
-  local problem = require "phub.testing.gateway".check(request)
+  local problem = require "phub.app.testing.gateway".check(request)
   if problem then error(("bad argument #1 to 'request' (%s)"):format(problem), 2) end
   check_up(self, "request")
-  return (self:run(function(given) return require "phub.testing.gateway".answer(given) end, request))
+  return (self:run(function(given) return require "phub.app.testing.gateway".answer(given) end, request))
 end
 
 --- Watches an actor through the node's gateway, with its events.
@@ -40,10 +40,10 @@ end
 ---@return phub.testing.gateway_response? refusal
 function Node:watch(options)
   if type(options) ~= "table" then schema.argerror(1, "watch", "table", options) end
-  local problem = require "phub.testing.watch".check(options)
+  local problem = require "phub.app.testing.watch".check(options)
   if problem then error(("bad argument #1 to 'watch' (%s)"):format(problem), 2) end
   check_up(self, "watch")
-  return require "phub.testing.watch".new(self, options)
+  return require "phub.app.testing.watch".new(self, options)
 end
 
 --- Empties the directory that the option `actors` has given to the node, which must not run.
@@ -62,7 +62,7 @@ end
 function Cluster:deploy(file, options)
   if type(file) ~= "string" then schema.argerror(1, "deploy", "string", file) end
   if options ~= nil and type(options) ~= "table" then schema.argerror(2, "deploy", "table", options) end
-  require "phub.testing.deploy"(self, file, options or {})
+  require "phub.app.testing.deploy"(self, file, options or {})
 end
 
 --- The history of an actor whose type has that option, the oldest entry first. Raises if it cannot be read.
@@ -70,7 +70,7 @@ end
 ---@return phub.actor.history_entry[]
 function Cluster:history(id)
   if type(id) ~= "string" then schema.argerror(1, "history", "string", id) end
-  return require "phub.testing.history"(self, id)
+  return require "phub.app.testing.history"(self, id)
 end
 
 return { testing = testing, Node = Node, Cluster = Cluster }

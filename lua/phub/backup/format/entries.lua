@@ -63,7 +63,7 @@ end
 ---@return string
 function entries.pack(kind, id, a, b) return string.pack(backup_file.ENTRY, kind, 0, id, a, b) end
 
---- The records of phub.once have binary keys, and timers have texts.
+--- The records of phub.app.once have binary keys, and timers have texts.
 ---@param packed_key string
 ---@return boolean
 function entries.is_once_record(packed_key)

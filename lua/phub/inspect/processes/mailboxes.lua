@@ -83,7 +83,7 @@ function mailboxes.sender(message)
   return "a process of " .. (message.from and (message.from --[[@as any]]).node or core.node_self())
 end
 
---- The sender of a message that phub.once handles, if the message names one.
+--- The sender of a message that phub.app.once handles, if the message names one.
 ---@param input phub.once.input
 ---@return string?
 function mailboxes.sender_of_input(input)

@@ -29,7 +29,7 @@ function stacks.names()
   core.undisturbed(function()
     for module_name, module in next, package.loaded do
       if type(module_name) == "string" and type(module) == "table" then
-        local prefix = module_name == "_G" and "" or module_name:gsub("^phub%.", "") .. "."
+        local prefix = module_name == "_G" and "" or module_name:gsub("^phub%.app%.", ""):gsub("^phub%.", "") .. "."
         local count = 0
         add(module, module_name)
         for key, value in next, module do

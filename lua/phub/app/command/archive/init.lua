@@ -1,5 +1,5 @@
 -- Adds the action `changes` to `phub archive`.
-local actor_ids = require "phub.command.base.actor_ids"
+local actor_ids = require "phub.app.command.base.actor_ids"
 local point_options = require "phub.command.base.points"
 
 local NOTES = [[
@@ -44,7 +44,7 @@ return function(own)
     check = check,
     options = OPTIONS,
     run = function(given)
-      if given[1] == "changes" then return require "phub.command.archive.changes"(given) end
+      if given[1] == "changes" then return require "phub.app.command.archive.changes"(given) end
       return own.run(given)
     end,
   }

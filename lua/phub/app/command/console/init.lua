@@ -17,7 +17,7 @@ function console.extend(_) return FIELDS end
 function console.views()
   return {
     reads = require "phub.app.command.console.reads",
-    writes = require "phub.command.console.writes",
+    writes = require "phub.app.command.console.writes",
     folder = PAGE,
     script = "application.js",
   }

@@ -2,13 +2,13 @@
 --
 -- Stored values are sent as text, in the form of `phub state get`, because JavaScript would round large integers.
 local collect = require "phub.command.console.collect"
-local conditions = require "phub.command.base.conditions"
+local conditions = require "phub.app.command.base.conditions"
 local core = require "phub.core"
-local find_pages = require "phub.find.pages"
-local format = require "phub.rows.format"
+local find_pages = require "phub.app.find.pages"
+local format = require "phub.app.rows.format"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.base.lines"
-local query = require "phub.find.query"
+local query = require "phub.app.find.query"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state.json"
 local why = require "phub.inspect.why"

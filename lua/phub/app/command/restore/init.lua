@@ -41,7 +41,7 @@ return function(own)
     check = function(given) return check(given) or own.check(given) end,
     options = OPTIONS,
     run = function(given)
-      if given.only then return require "phub.command.restore.actors"(given) end
+      if given.only then return require "phub.app.command.restore.actors"(given) end
       return own.run(given)
     end,
   }

@@ -1,0 +1,1 @@
+return require "phub.app.actor" -- the public name

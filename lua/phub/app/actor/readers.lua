@@ -1,0 +1,298 @@
+-- Runs readers: the methods of the option `reads`, which see a copy of the last committed state and rows.
+--
+-- An actor that is awake is read on its node, beside its process. The reader takes the state as last saved, and answers
+-- once a checkpoint has shown that this save is committed and that no other node has taken the actor over. So the state
+-- was the latest one at some moment of the call, which makes readers linearizable.
+--
+-- Any other actor is read like a view: the caller's node fetches the committed state, and runs the reader itself. That
+-- wakes nobody and writes nothing. Only if the actor has rows, or a state that this node's code cannot use, is it
+-- woken.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+local cpu_shares = require "phub.app.operator.cpu_shares"
+local entry_points = require "phub.internal.entry_points"
+local errors = require "phub.internal.error"
+local format = require "phub.app.rows.format"
+local helpers = require "phub.app.actor.base.helpers"
+local messages = require "phub.app.actor.base.messages"
+local observers = require "phub.app.actor.observe.observers"
+local once = require "phub.app.once"
+local owner = require "phub.app.actor.tasks.owner"
+local registry = require "phub.app.actor.base.registry"
+local states = require "phub.app.actor.state.states"
+local stores = require "phub.app.rows.store"
+local transactions = require "phub.app.rows.transaction"
+
+local readers = {}
+
+local TIMEOUT_MS, POLL_MS = 5000, 10
+
+-- ---- Running a reader
+
+local function as_reason(err) return { "error", once.portable(err), debug.traceback(nil, 2) } end
+
+local function failure_of(reader, message, reason)
+  local raised = type(reason) == "table" and reason[2] or reason
+  local refusal = helpers.refusal_of(reader, raised) or errors.is(raised) and raised.code == "refused" and raised
+  if refusal then return { error = refusal, unchanged = true } end
+  local traceback = type(reason) == "table" and "\n" .. reason[3] or ""
+  local _ <close> = once.enter_origin(nil, nil, reader.call and reader.call.span)
+  core.log("error", ("hub %s: child %s has failed in the reader %s: %s%s"):format(registry.HUB,
+    registry.id(reader.def, reader.name), messages.describe(message, core.describe), core.text(raised), traceback))
+  local outcome = once.failure("exit", "the reader has failed", reason)
+  outcome.error.rolled_back, outcome.unchanged = true, true
+  return outcome
+end
+
+-- A gateway would unpack a table only to write it as JSON. A large one is left to it, where users take turns at that.
+local function pack_as_json(result)
+  local text = type(result) == "table" and core.json_encode_small(result)
+  return text and core.once_pack({ text, is_json = true }, "reply")
+end
+
+-- A call gets true from a reader that returns nothing, but that must not end a wait. Nor must `false, "not yet"`.
+local function awaited_reply(value, reason, details)
+  if value == false then return { false } end
+  return messages.reply(value, reason, details)
+end
+
+local function call_method(reader, data, message)
+  local def = reader.def
+  local self = data or states.adopt(def, core.copy(def.state))
+  local to_reply = message.is_awaited and awaited_reply or messages.reply
+  local reply, cause = to_reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
+  if cause then messages.log_refusal(registry.id(def, reader.name), message, cause) end
+  if reader.call then reader.call.reply = reply end
+  return message.takes_json and pack_as_json(reply[1]) or once.pack(reply, "reply")
+end
+
+entry_points[call_method] = function(reader, _, message) return ("reader %s.%s"):format(reader.def.name, message[1]) end
+
+---@param reader phub.actor.reader
+---@param data table|false  `self`; false if the actor does not exist
+---@param message phub.actor.message
+---@return boolean ok
+---@return any  the packed reply, or the reason of the failure
+local function run(reader, data, message)
+  local def = reader.def
+  if not data and def.creators then
+    if reader.call then reader.call.reply = messages.NO_ACTOR end
+    return true, once.pack(messages.NO_ACTOR, "reply")
+  end
+  return once.call_passively(reader, call_method, as_reason, reader, data, message)
+end
+
+local function outcome_of(reader, message, ok, result)
+  return ok and { reply = result, unchanged = true } or failure_of(reader, message, result)
+end
+
+local function new_reader(def, name, message, store, call)
+  local transaction = def.rows and transactions.new(store or stores.EMPTY, def, function() return true end)
+  return { def = def, name = name, caller = message.caller, transaction = transaction, call = call }
+end
+
+-- ---- Observing. An attempt that has to be repeated has no end.
+
+local function begin_read(def, id, message)
+  local call = { def = def, id = id, type = def.name, method = message[1], kind = "read", message = message,
+    began_at = core.now() }
+  observers.begin(call)
+  return call
+end
+
+local function end_read(call, outcome)
+  local err = outcome and outcome.error
+  if err then
+    observers.fail(call, err.reason, err.code == "refused" and err or nil)
+  elseif outcome then
+    observers.finish(call)
+  end
+  return outcome
+end
+
+-- ---- On the actor's node
+
+--- The reader's outcome on the state as last saved, which may be uncommitted. nil if the read has to be repeated.
+---
+--- The snapshot of the rows is taken together with the state, because migrate_state and the reader may be preempted. The
+--- snapshot reads through the actor's process, so it is lost if a rollback restarts that process or the actor is deleted.
+---@param child phub.once.instance
+local function read_saved(child, def, name, message, call)
+  local instance, pid = child.state, child.pid
+  local packed = core.once_saved_state(pid)
+  if not packed then return nil end
+  local has_rows = def.rows and not child.ended
+  if has_rows then instance.store = instance.store or stores.new(pid) end
+  local reader = new_reader(def, name, message, has_rows and instance.store or nil, call)
+  local _ <close> = has_rows and instance.store:keep_for(reader.transaction) or nil
+  local data = states.decode(def, name, packed)
+  if data == nil then return nil end
+  local ok, result = run(reader, data, message)
+  if has_rows and (child.state ~= instance or once.instance_of(pid) ~= child) then return nil end
+  return outcome_of(reader, message, ok, result)
+end
+
+--- The same for actor.wait. Nothing waits between the fence and the taking of the state.
+---@param child phub.once.instance
+local function read_fenced(child, def, name, message, call)
+  local is_listed = not child.ended and owner.has_saved_task(child.pid, message.task)
+  if is_listed == nil then return nil end
+  if not is_listed then return { reply = once.pack({ cancelled = true }, "reply"), is_fenced = true } end
+  local outcome = read_saved(child, def, name, message, call)
+  if outcome then outcome.is_fenced = true end
+  return outcome
+end
+
+---@return phub.once.outcome?  nil: the actor does not run here, or this node's code has no such reader
+local function read_here(def, name, id, pid, body, timeout)
+  local message = core.once_unpack(body)
+  local child = pid and once.instance_of(pid)
+  if not (child and def and def.readers and def.readers[message[1]]) then return nil end
+  local call = begin_read(def, id, message)
+  local result = once.perform_read(function()
+    local outcome = (message.is_awaited and read_fenced or read_saved)(child, def, name, message, call)
+    return outcome and child:checkpoint() and outcome or nil
+  end, timeout)
+  -- A read may fail only because the actor's process has ended, and then it has to be repeated.
+  if result and result.error and once.instance_of(pid) ~= child then return nil end
+  return end_read(call, result)
+end
+
+ask.handle("read_actor", function(_, id, body, timeout)
+  local def, name = registry.parse_id(id)
+  return read_here(def, name, id, core.get_pid(registry.HUB, id), body, timeout)
+end)
+
+--- For a message that has come through the actor's mailbox, as a cast or a timer does. Its reply waits for the commit.
+---@param def phub.actor.definition
+---@param message phub.actor.message
+---@return phub.actor.reply
+function readers.handle(def, message)
+  local child = assert(once.instance_of(core.self()))
+  local _, name = registry.parse_id(child.id)
+  local outcome = once.perform_read(function() return read_saved(child, def, name, message) end, math.huge)
+  local reply, err = once.result(outcome or once.failure("exit", "the actor's state cannot be read"))
+  return reply or error(err, 0)
+end
+
+-- ---- For read_batches.lua
+
+--- Runs and counts a reader in the calling process.
+---@param reader phub.actor.reader
+---@param packed string|false
+---@param message phub.actor.message
+---@param is_intact fun(): boolean  whether the rows can still be read
+---@return phub.once.outcome?  nil if the read has to be repeated
+function readers.run_watched(reader, packed, message, is_intact)
+  local def, name = reader.def, reader.name
+  reader.call = begin_read(def, registry.id(def, name), message)
+  local data = states.decode(def, name, packed)
+  if data == nil then return nil end
+  local ok, result = run(reader, data, message)
+  if is_intact() then return end_read(reader.call, outcome_of(reader, message, ok, result)) end
+end
+
+--- Logs and counts a run that is given up.
+---@param reader phub.actor.reader
+---@param reason string
+function readers.fail_watched(reader, reason) end_read(reader.call, failure_of(reader, reader.call.message, reason)) end
+
+-- ---- On the caller's node
+
+local function read_awake(def, name, id, body, timeout)
+  local pid = core.get_pid(registry.HUB, id)
+  if not pid then return nil end
+  local node = pid.node
+  if node == core.node_self() then return read_here(def, name, id, pid, body, timeout) end
+  return (ask.node(node, { "read_actor", id, body, timeout }, timeout))
+end
+
+local function left(deadline) return math.max(deadline - core.now(), 0) end
+
+local function read_packed(packed, def, name, message, call)
+  local data, reader = states.decode(def, name, packed), new_reader(def, name, message, nil, call)
+  if data ~= nil then return outcome_of(reader, message, run(reader, data, message)) end
+end
+
+-- Returns nothing if the actor has to be woken.
+local function read_fetched(def, name, body, timeout)
+  local packed, err = states.fetch(def, name, timeout)
+  if packed == nil then return nil, err end
+  if packed and def.rows and core.state_record(packed, format.SUMMARY) then return nil end
+  local message = core.once_unpack(body)
+  local call = begin_read(def, registry.id(def, name), message)
+  return end_read(call, once.perform_read(function() return read_packed(packed, def, name, message, call) end, timeout))
+end
+
+do
+  local plain_saved, plain_packed = read_saved, read_packed
+  local function id_of(_, def, name) return registry.id(def, name) end
+  local plain_watched = readers.run_watched
+  local function id_of_reader(reader) return registry.id(reader.def, reader.name) end
+  cpu_shares.instrument(function(is_on)
+    rawset(readers, "run_watched", is_on and cpu_shares.counting(plain_watched, id_of_reader) or plain_watched)
+    read_saved = is_on and cpu_shares.counting(plain_saved, id_of) or plain_saved
+    read_packed = is_on and cpu_shares.counting(plain_packed, id_of) or plain_packed
+  end)
+end
+
+---@return phub.once.outcome?
+---@return phub.error?
+local function read(def, id, body, timeout)
+  local name, deadline, cause = id:sub(#def.name + 2), core.now() + timeout, nil
+  repeat
+    if not core.is_alive(registry.HUB) then return nil, core.error("not_alive", "the hub of actors does not run") end
+    local outcome, err = read_awake(def, name, id, body, left(deadline)), nil
+    if not outcome and left(deadline) > 0 then outcome, err = read_fetched(def, name, body, left(deadline)) end
+    if outcome then return outcome end
+    if err and err.code == "partitioned" then return nil, err end
+    local is_woken = false
+    if not err and not core.get_pid(registry.HUB, id) then
+      is_woken, err = core.child_await(registry.HUB, id, left(deadline))
+    end
+    if err and err.code == "ruined" then return nil, err end
+    if not is_woken then core.sleep(POLL_MS) end
+    cause = err or cause
+  until left(deadline) == 0
+  return nil, core.error("timeout", "the reader has not answered in time" .. (cause and ": " .. cause.message or ""))
+end
+
+--- Calls a reader from outside a method. Returns its reply.
+---@param def phub.actor.definition
+---@param id string
+---@param message phub.actor.message
+---@param timeout? number
+---@return phub.actor.reply?
+---@return phub.error?
+function readers.call(def, id, message, timeout)
+  local body, err = core.once_pack(message, "message")
+  local outcome
+  if body then outcome, err = read(def, id, body, timeout or TIMEOUT_MS) end
+  if not outcome then return nil, err end
+  return once.result(outcome)
+end
+
+--- One read of actor.wait. An outcome with `is_fenced` is of a state that lists the task, or has the reply `cancelled`.
+---@param def phub.actor.definition
+---@param id string
+---@param message phub.actor.message
+---@param timeout number
+---@return phub.once.outcome?
+---@return phub.error?
+function readers.look(def, id, message, timeout)
+  return read(def, id, once.pack(message, "message"), timeout)
+end
+
+once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin)
+  local def = registry.parse_id(id)
+  if not (def and def.readers) then return false end
+  local message = core.once_unpack(body)
+  if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
+  if message.task then return false end -- the fence is in the actor's process
+  message.origin = once.origin_of_child(sender, origin)
+  local outcome, err = read(def, id, core.once_pack(message, "message") or body, timeout)
+  if err and err.code == "ruined" then return { error = err, unchanged = true } end
+  return outcome
+end)
+
+return readers

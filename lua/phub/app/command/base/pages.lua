@@ -1,0 +1,30 @@
+-- Runs the plan of a query on a node, for `phub find` and `phub state migrate`.
+local find_pages = require "phub.app.find.pages"
+
+local pages = {}
+
+local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
+
+---@param node phub.command.link
+---@param ms number  for each page
+---@return phub.find.fetch
+local function fetcher(node, ms)
+  return function(plan) return node:ask({ plan.is_count and "count" or "find", plan, ms }, ms + ANSWER_MS) end
+end
+
+--- Passes up to `most` rows to `each`, a page at a time.
+---@param node phub.command.link
+---@param plan phub.find.plan  its limit and cursor are overwritten
+---@param most number
+---@param ms number  for each page
+---@param each fun(rows: phub.find.row[])
+---@return true?, phub.error?
+function pages.read(node, plan, most, ms, each) return find_pages.read(fetcher(node, ms), plan, most, each) end
+
+---@param node phub.command.link
+---@param plan phub.find.plan
+---@param ms number
+---@return integer?, phub.error?
+function pages.count(node, plan, ms) return find_pages.count(fetcher(node, ms), plan) end
+
+return pages

@@ -1,0 +1,106 @@
+-- One node's answer to a find in a hub without a database. doc/dev/find.md has the protocol.
+local core = require "phub.app.core"
+local query = require "phub.app.find.query"
+local task = require "phub.app.find.task"
+
+local scan = { GROUPS = 256 }
+
+local PARTS_PER_GROUP = 4 -- of the registry's PH_HUB_PARTS
+local SLICE = 2000        -- of ph_scan.work, before other processes run
+local READS = 64          -- ordinary reads that are under way at once
+local READ_MS = 1000
+
+---@class phub.find.sums  by group
+---@field known integer[]  of the children that the node knows of
+---@field read integer[]  of the children that the node has read
+
+---@class phub.find.answer
+---@field rows phub.find.row[]  the node's first ones
+---@field counts? integer[]  for a count: the matches, by group
+---@field ruined? table<string, phub.error>  by name. They count as read: see `lists_ruined` of the plan
+---@field ids phub.find.sums
+---@field epochs phub.find.sums
+---@field oldest integer  the lowest version that the node has read
+---@field roster integer
+---@field roster_size integer
+---@field is_voter boolean
+
+--- Groups by number. "read" demands an ordinary read of each actor.
+---@alias phub.find.groups table<integer, "scan"|"read">
+
+---@param plan phub.find.plan
+---@param name string
+---@return integer
+function scan.group_of(plan, name) return core.find_part(plan.type .. ":" .. name) // PARTS_PER_GROUP + 1 end
+
+--- Reads actors as `phub state get` does. One that cannot be read is missing from the sums.
+---@param hub_id string
+---@param plan phub.find.plan
+---@param selection any
+---@param deferred [string, integer, integer][]  name and hashes
+---@param answer phub.find.answer
+---@param deadline number
+---@return phub.error?  of a ruined actor that the find needs
+local function read_deferred(hub_id, plan, selection, deferred, answer, deadline)
+  for first = 1, #deferred, READS do
+    local reads, last, ms = {}, math.min(first + READS - 1, #deferred), math.min(READ_MS, task.left(deadline))
+    local due = core.now() + ms
+    for i = first, last do
+      reads[i] = task.spawn(core.state_read, hub_id, plan.type .. ":" .. deferred[i][1], ms, "bare")
+    end
+    for i = first, last do
+      local name, id_hash, epoch_hash = table.unpack(deferred[i])
+      local packed, err = reads[i]:await(task.left(due))
+      local is_ruined = not packed and err.code == "ruined"
+      if is_ruined and not answer.ruined then return err end
+      if is_ruined then answer.ruined[name] = err end
+      if packed or is_ruined or err.code == "not_found" then
+        local group, ids, epochs = scan.group_of(plan, name), answer.ids.read, answer.epochs.read
+        local counts, before = answer.counts, selection:total()
+        if packed then selection:offer(name, packed) end
+        if counts then counts[group] = counts[group] + selection:total() - before end
+        ids[group], epochs[group] = ids[group] + id_hash, epochs[group] + epoch_hash
+      end
+    end
+    if task.left(due) == 0 then return end
+  end
+end
+
+---@param hub_id string
+---@param plan phub.find.plan
+---@param groups phub.find.groups
+---@param ms number
+---@return phub.find.answer?, phub.error?
+function scan.here(hub_id, plan, groups, ms)
+  local selection <close> = query.selection(plan)
+  local ids, epochs = { known = {}, read = {} }, { known = {}, read = {} }
+  local answer, deferred, deadline, spent = { ids = ids, epochs = epochs }, {}, core.now() + ms, 0
+  answer.counts = plan.is_count and {}
+  answer.ruined = plan.lists_ruined and {} or nil
+  answer.roster, answer.roster_size, answer.is_voter = core.find_roster(hub_id)
+  for group, method in pairs(groups) do
+    local known_ids, known_epochs, read_ids, read_epochs = 0, 0, 0, 0
+    local before = selection:total()
+    for part = (group - 1) * PARTS_PER_GROUP, group * PARTS_PER_GROUP - 1 do
+      local work, a, b, c, d = selection:scan(hub_id, plan.type, part, method == "read", deferred)
+      if not work then return nil, a end
+      known_ids, known_epochs, read_ids, read_epochs = known_ids + a, known_epochs + b, read_ids + c, read_epochs + d
+      spent = spent + work
+      if spent >= SLICE then
+        if task.left(deadline) == 0 then return nil, core.error("timeout", "the scan has not ended in time") end
+        spent = 0
+        core.yield()
+      end
+    end
+    if answer.counts then answer.counts[group] = selection:total() - before end
+    ids.known[group], ids.read[group] = known_ids, read_ids
+    epochs.known[group], epochs.read[group] = known_epochs, read_epochs
+  end
+  if core.find_roster(hub_id) ~= answer.roster then return nil, core.error("busy", "the roster has changed") end
+  local err = read_deferred(hub_id, plan, selection, deferred, answer, deadline)
+  if err then return nil, err end
+  answer.rows, answer.oldest = query.rows(plan, selection), selection:oldest()
+  return answer
+end
+
+return scan

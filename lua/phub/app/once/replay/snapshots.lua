@@ -1,0 +1,98 @@
+-- A snapshot of all that the function of a step can change for its callback: the state, the rows that the callback has
+-- got, the variables that the function shares with the callback, and the tables and closures in those. Each table is
+-- copied by itself, so a snapshot tells a table that was changed from one that was replaced.
+--
+-- lua/src/values/snapshot.c copies and compares the tables.
+local core = require "phub.core"
+local module_values = require "phub.app.once.replay.module_values"
+local program = require "phub.internal.program"
+
+local snapshots = {}
+
+local next = core.unordered_next
+
+---@class phub.once.snapshot
+---@field fn function  of the step
+---@field roots table<any, phub.once.place>
+---@field members any[]  for each value with an identity: that value, its parent and its key there. A root has false
+---@field positions table<any, integer>  of the values in `members`
+---@field last_saved integer  the members up to this position are in the state or in rows
+---@field entries any[]  for each table: that table, the position of its last value here, and its keys and values
+---@field closures function[]  among the members
+---@field variables table<function, table<integer, any[]>>  by closure and index, each in a list
+---@field opaque table<table, boolean>  by metatable: true if such tables are not copied
+---@field unread any  nor is this table
+
+---@class phub.once.change
+---@field container table|function
+---@field key any  of a closure: the index of the variable
+---@field value any
+
+-- The state and the rows count whole, even if a module refers to them.
+---@param self phub.once.instance
+---@param snapshot phub.once.snapshot
+local function add_saved(self, snapshot)
+  local state = self.host.fields_of(self.state, self.module)
+  if state then
+    snapshot.roots[state] = { root = "state" }
+    core.snapshot_add(snapshot, state, false, false)
+  end
+  for collection, rows in next, self.host.attached_rows(self.state) or {} do
+    for key, row in next, rows do
+      snapshot.roots[row] = snapshot.roots[row] or { root = "row", collection = collection, key = key }
+      core.snapshot_add(snapshot, row, false, false)
+    end
+  end
+end
+
+---@param snapshot phub.once.snapshot
+---@param fn function
+---@param of_modules phub.once.module_values
+local function add_variables(snapshot, fn, of_modules)
+  local copy = {}
+  for index = 1, debug.getinfo(fn, "u").nups do
+    if not of_modules.variables[debug.upvalueid(fn, index)] then
+      local _, value = debug.getupvalue(fn, index)
+      copy[index] = { value }
+      core.snapshot_add(snapshot, value, fn, index, of_modules.values)
+    end
+  end
+  snapshot.variables[fn] = copy
+end
+
+---@param self phub.once.instance
+---@param fn function
+---@return phub.once.snapshot
+function snapshots.take(self, fn)
+  local of_modules = module_values.current(self)
+  local snapshot = { fn = fn, roots = {}, members = {}, positions = {}, last_saved = 0, entries = {}, closures = {},
+    variables = {}, opaque = module_values.opaque }
+  add_saved(self, snapshot)
+  snapshot.last_saved = #snapshot.members
+  -- A server with prepare_handover_state may have secrets in the part of its state that it does not save.
+  snapshot.unread = self.state
+  snapshot.closures = {}
+  snapshot.roots[fn] = { root = "step", site = "" }
+  core.snapshot_add(snapshot, fn, false, false, of_modules.values)
+  for _, closure in ipairs(snapshot.closures) do
+    if program.has_function(closure) then add_variables(snapshot, closure, of_modules) end
+  end
+  return snapshot
+end
+
+--- The entries and variables that have another value now.
+---@param snapshot phub.once.snapshot
+---@return phub.once.change[]
+function snapshots.changes(snapshot)
+  local list = core.snapshot_changes(snapshot.entries)
+  for fn, copy in next, snapshot.variables do
+    for index, before in next, copy do
+      local _, value = debug.getupvalue(fn, index)
+      local is_same = core.snapshot_is_same(before[1], value)
+      if not is_same then table.insert(list, { container = fn, key = index, value = value }) end
+    end
+  end
+  return list
+end
+
+return snapshots

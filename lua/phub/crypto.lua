@@ -1,0 +1,1 @@
+return require "phub.app.crypto" -- the public name

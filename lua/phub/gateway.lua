@@ -1,0 +1,1 @@
+return require "phub.app.gateway" -- the public name

@@ -1,0 +1,1 @@
+return require "phub.app.http" -- the public name

@@ -1,0 +1,1 @@
+return require "phub.app.sql" -- the public name
