@@ -167,7 +167,7 @@ describe("operating a cluster", function()
     assert.matches("hub h: all children wait for b@127.0.0.1, whose storage", select(2, ask "status"), 1, true)
     assert.same({ 1, "phub: no node in view knows of b@127.0.0.2; hub h waits for b@127.0.0.1\n" },
       { ask("forget", "b@127.0.0.2") })
-    assert.same({ 0, '{"node":"b@127.0.0.1"}\n' }, { ask("forget", "b@127.0.0.1", "--json") })
+    assert.same({ 0, '{"node":"b@127.0.0.1"}\n' }, { ask("forget", "b@127.0.0.1", "--json", "--yes") })
     eventually(function()
       samples = scrape()
       return samples.phub_missing_nodes == 0 and samples['phub_hub_waiting_children{hub="h",reason="state"}'] == 0
