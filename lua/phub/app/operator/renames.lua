@@ -36,7 +36,7 @@ local function find_old_types(own, is_record_new)
   local elders = core.hub_elders(actor_names.HUB)
   if elders[1] then return undeclared_types.declared_by(elders) end
   if not is_record_new then return own end
-  local stored = undeclared_types.find({}, {})
+  local stored = undeclared_types.find({}, {}) --[[@as table<string, any>?]]
   for name in pairs(stored or {}) do stored[name] = own[name] end
   return stored
 end
