@@ -150,7 +150,7 @@ describe("the page of errors", function()
   end)
 
   it("quotes messages of the gateway for `busy`", function()
-    local text = sources "lua/phub/app/gateway"
+    local text = sources "lua/phub/app/gateway" .. sources "lua/phub/httpd"
     for _, row in ipairs(tables_in(section(ERRORS, "Why do I get 503 `busy`%?"))[1]) do
       for quoted in row[1]:gmatch "`(.-)`" do
         local phrase = quoted:match "^limit (.*)" or quoted:match "^budget (.*)" or quoted

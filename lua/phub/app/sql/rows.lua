@@ -43,9 +43,10 @@ local function as_time(text)
   if SPECIAL[text] then return SPECIAL[text] end
   local year, month, day, clock, fraction, sign, zone = text:match "^(%d+)-(%d+)-(%d+) ([%d:]+)%.?(%d*)([+-])([%d:]+)"
   if not year then error("not in ISO form", 0) end
-  year = text:find "BC$" and 1 - tonumber(year) or tonumber(year)
+  year = text:find "BC$" and 1 - tonumber(year, 10) or tonumber(year, 10)
   local offset = sign == "+" and seconds_of(zone) or -seconds_of(zone)
-  local seconds = timestamp.days_since_1970(year, tonumber(month), tonumber(day)) * 86400 + seconds_of(clock) - offset
+  local days = timestamp.days_since_1970(year, tonumber(month, 10), tonumber(day, 10))
+  local seconds = days * 86400 + seconds_of(clock) - offset
   return seconds * 1000 + tonumber((fraction .. "000"):sub(1, 3))
 end
 

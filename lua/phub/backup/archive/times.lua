@@ -80,7 +80,7 @@ local function date(format, time) return os.date(format, time // SECOND) --[[@as
 --- The arguments are a date and a time of day in UTC, as digits.
 ---@return integer
 function times.join(year, month, day, hour, minute, second, ms)
-  local days = timestamp.days_since_1970(tonumber(year), tonumber(month), tonumber(day))
+  local days = timestamp.days_since_1970(assert(tonumber(year)), assert(tonumber(month)), (assert(tonumber(day))))
   return days * DAY + hour * HOUR + minute * MINUTE + second * SECOND + ms
 end
 
