@@ -40,8 +40,23 @@ local EXPORTED = { ["hub/durable/durable.h"] = true, ["hub/durable/saver.h"] = t
 local MOST_IN_CYCLE = 10
 local MOST_HEADER_LINES = 300
 local STORAGE_PARTS = { sqlite = "engine", postgres = "engine", keys = "format" }
-local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
-  "io", "library", "httpd", "node", "testing", "app" }
+local BINDING = {
+  "context",   -- the context of a Lua state, and the records of tasks and processes
+  "values",    -- packing and copying; pids, errors and slots
+  "preempt",   -- tasks: resuming, preemption and protected calls
+  "process",   -- the scheduler: processes, servers, waits, mailboxes and the main chunk
+  "arguments", -- hub objects, child ids and options as arguments of functions
+  "storage",   -- the threads of storage engines, and the primitives of backups
+  "strategy",  -- strategies that are written in Lua
+  "hubs",      -- the functions of hubs
+  "modules",   -- phub.gen_server, phub.supervisor, phub.topic and phub.json
+  "io",        -- descriptors, sockets, threads, external programs and the loops of other libraries
+  "library",   -- digests, encodings, and facts about files and the OS process
+  "httpd",     -- the HTTP server of the gateway and the console
+  "node",      -- phub.node, the log, the status server, and reads for `phub inspect`
+  "testing",   -- simulated nodes
+  "app",       -- the application layer
+}
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
 local PUBLIC = { "^hub/host/.*%.h$", "^hub/reports/.*%.h$", "^hub/memdb/memdb%.h$" }
 

@@ -1,4 +1,4 @@
--- Checks the layers of lua/phub, which doc/dev/architecture.md explains.
+-- Checks the layers of lua/phub. doc/dev/architecture.md has a picture of them.
 --
 --   lua5.4 .ci/lua_layers.lua [DIRECTORY]
 --
@@ -10,23 +10,26 @@
 --
 -- Each file also lies on one side of the border between hubs and the application layer, which border.lua describes.
 -- Only the application layer may use the binding's second table, phub.app.core, and it must to call a function of that.
+--
+-- The check does not see the modules that the binding loads by name: app.once and some of its parts
+-- (lua/src/app/handler.c), internal.offload in worker threads, and testing.inside in simulated nodes.
 local lexer = require "pl.lexer"
 
 local border = dofile(arg[0]:match "^(.-)[^/]*$" .. "border.lua")
 local border_c = dofile(arg[0]:match "^(.-)[^/]*$" .. "border_c.lua")
 
 local LAYERS = {
-  { "core", "app", "internal" },
+  { "core", "app", "internal" }, -- the binding, the files directly in app, and libraries without a feature
   { "process", "coroutine", "future", "gen_server", "supervisor", "topic", "json", "hook" },
-  { "socket", "luv", "cqueues", "copas" },
-  { "peer", "httpd" },
+  { "socket", "luv", "cqueues", "copas" }, -- adapters for other libraries
+  { "peer", "httpd" }, -- requests between nodes; the HTTP server of the gateway and the console
   { "strategy", "hub", "start_result", "stop_result", "distributor", "hook_manager", "os_process" },
   { "limits" },
   { "once" },
   { "http", "find", "crypto", "rows", "cron" },
   { "backup" },
-  { "inspect" },
-  { "operator" },
+  { "inspect" }, -- what a node reports and does for the command
+  { "operator" }, -- what the application layer adds to that
   { "trace" },
   { "sql" },
   { "node", "init" },
@@ -37,8 +40,11 @@ local LAYERS = {
 }
 
 local PARTS = {
+  -- Instances and runs; the journal; receipts, keys and the outbox; what a callback's calls, steps and sleeps do.
   once = { "base", "replay", "delivery", "effects" },
+  -- Callbacks for warnings and progress; one file; a directory of points; the nodes' side; the command's side.
   backup = { "notices", "format", "archive", "node", "client" },
+  -- `tasks` and `presence` are the side of the program's actor, and `hidden` has phub's own actors.
   actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "image", "server",
     "hidden_types", "hidden" },
   gateway = { "base", "limits", "auth", "live", "call", "http", "route", "websocket" },
@@ -48,7 +54,7 @@ local PARTS = {
 -- In these, a folder that is not in PARTS lies on top too.
 local HAS_TOP_FOLDERS = { command = true }
 
--- Other units may use only the init.lua of these.
+-- Other units may use only the init.lua of these. `once` calls them only through a host and registered functions.
 local HAS_ENTRY = { once = true }
 
 local APP_CORE = "phub.app.core"

@@ -1,5 +1,5 @@
 -- skip: address valgrind (runs none of phub's code)
--- The check of the layers of lua/phub (.ci/lua_layers.lua), and their table in the documentation.
+-- The check of the layers of lua/phub (.ci/lua_layers.lua), and their picture in the documentation.
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
@@ -105,18 +105,58 @@ describe("the check of the Lua layers", function()
         require "phub.gateway" ]]
       return require(once), "phub.gateway", 'require "phub.gateway"', phub.node, once.phub.gateway]==]) })
   end)
+end)
 
-  it("has the order of the table in doc/dev/architecture.md", function()
-    local function names(path, pattern)
-      local file <close> = assert(io.open(path))
-      local rows = {}
-      for row in assert(file:read "a":match(pattern), path):gmatch "\n *[|{]([^|}]*)" do
-        rows[#rows + 1] = row:gsub('[`" ]', "")
-      end
-      return rows
+describe("doc/dev/architecture.md", function()
+  local function read(path)
+    local file <close> = assert(io.open(path))
+    return file:read "a"
+  end
+
+  local page = read "doc/dev/architecture.md"
+
+  -- The folders of that directory that are more than forwarders, from the highest layer to the lowest.
+  local function folders_by_layer(directory)
+    local border = dofile ".ci/border.lua"
+    local is_forwarding = {}
+    for path in pairs(border.FORWARDERS) do is_forwarding["lua/phub/" .. path:match "^[^/]+"] = true end
+    local names = {}
+    for name in read ".ci/lua_layers.lua":match "\nlocal LAYERS = {(.-)\n}":gmatch '"([%w_]+)"' do
+      local path = directory .. "/" .. name
+      local folder <close> = io.open(path)
+      if folder and name ~= "app" and not is_forwarding[path] then table.insert(names, 1, name) end
     end
-    local layers = names(".ci/lua_layers.lua", "\nlocal LAYERS = {(.-)\n}")
-    assert.is_true(#layers > 1)
-    assert.same(layers, names("doc/dev/architecture.md", "\n| layer |.-\n| %-%-%-[^\n]*(.-)\n\n"))
+    return names
+  end
+
+  -- The names in the picture's second column, from the row of that directory to the next directory.
+  local function folders_in_picture(directory)
+    local rows = assert(page:match("\n  " .. directory .. "( .-)\n  %S"), directory)
+    local names = {}
+    for row in rows:gmatch "[^\n]+" do
+      for name in row:match "^ *(.-)  ":gmatch "%S+" do names[#names + 1] = name end
+    end
+    return names
+  end
+
+  it("shows the folders of both products in the order of the check", function()
+    for _, directory in ipairs { "lua/phub", "lua/phub/app" } do
+      local expected = folders_by_layer(directory)
+      assert.is_true(#expected > 1)
+      assert.same(expected, folders_in_picture(directory))
+    end
+  end)
+
+  it("names the entry points and the forwarding files that the check permits", function()
+    local border = dofile ".ci/border.lua"
+    local entry_points = {}
+    for path in page:gmatch "\n| `lua/phub/([%w_/]+)%.lua` |" do entry_points[path] = true end
+    assert.same(border.ENTRY_POINTS, entry_points)
+
+    local forwarders = {}
+    for name in page:match "Forwarding files.-\n%- ":gmatch "`phub%.([%w_.]+)`" do
+      forwarders[name:gsub("%.", "/")] = true
+    end
+    assert.same(border.FORWARDERS, forwarders)
   end)
 end)
