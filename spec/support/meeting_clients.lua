@@ -27,6 +27,7 @@ end
 -- Each begins as the user who is named after its kind. `tree` has the clients' code, and is this one by default.
 return function(port, tree)
   tree = assert(uv.fs_realpath(tree or "."))
+  local app = tree .. (uv.fs_stat(tree .. "/lua/phub/app") and "/lua/phub/app" or "/lua/phub") -- 0.9.0 has none
   local clients = {}
   for i, kind in ipairs { "http", "socket", "lua" } do
     local process
@@ -38,8 +39,7 @@ return function(port, tree)
       }))
     else
       process = gateway.javascript("--experimental-websocket", "spec/gateway/meeting_client.mjs",
-        tree .. "/lua/phub/app/gateway/client/client.js", kind, "http://127.0.0.1:" .. port, kind,
-          websocket.token(kind))
+        app .. "/gateway/client/client.js", kind, "http://127.0.0.1:" .. port, kind, websocket.token(kind))
     end
     clients[i] = setmetatable({ kind = kind, user = kind, process = process, makers = {} }, Client)
   end
