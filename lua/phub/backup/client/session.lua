@@ -8,6 +8,7 @@ local backup_session = {}
 
 local ANSWER_MS, CLOSE_MS, PROGRESS_MS = 620000, 2000, 1000
 local KEEP_ALIVE_MS = 10000
+local ROUND_TRIP_SAMPLES = 4
 local LARGE_BYTES = 1 << 20
 
 ---@class phub.backup.remote
@@ -38,8 +39,18 @@ function Remote:open()
   local began = core.now()
   local ok, err = self:ask("all", plan.nodes, "open", self.id, plan.hub, plan.piece_bytes, format)
   self.round_trip_ms = core.now() - began
+  if ok then self:sample_round_trips() end
   self.upload_window = self:new_window()
   return ok, err
+end
+
+--- A busy machine delays single answers, which would make a near node seem far. So the least of a few counts.
+function Remote:sample_round_trips()
+  for _ = 1, ROUND_TRIP_SAMPLES do
+    local began = core.now()
+    if not self:ask("all", self.plan.nodes, "step", self.id, "upload", "") then return end
+    self.round_trip_ms = math.min(self.round_trip_ms, core.now() - began)
+  end
 end
 
 ---@return phub.backup.window
