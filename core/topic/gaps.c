@@ -6,7 +6,10 @@
  * 1. That node has started before this one.
  * 2. It comes from behind a partition, where subscribers may have moved to it. This node suspects
  *    one while a lost node may be running, or while its `join` list has not answered. The nodes of
- *    the other side connect one by one, so the suspicion lasts a little longer. */
+ *    the other side connect one by one, so the suspicion lasts a little longer.
+ *
+ * An older node knows nothing of one that has started out of its reach. The younger node then
+ * reports the gap to its own subscribers. */
 #include <string.h>
 
 #include "topic/internal.h"
@@ -59,11 +62,18 @@ void ph__gaps_meet(ph_topics *ts, const ph_nodeent *node) {
 }
 
 /* An incarnation is the time of the node's start. */
+static bool is_older(const ph_topics *ts, const ph_nodeent *node) {
+  return node->incarnation <= ph_sys_node_at(ts->sys, PH_SELF)->incarnation;
+}
+
+bool ph__was_out_of_reach(const ph_topics *ts, const ph_nodeent *node) {
+  return ts->has_missed_join && is_older(ts, node);
+}
+
 bool ph__may_have_missed(const ph_topics *ts, const ph_nodeent *node) {
   if (!ts->has_published) return false;
-  bool is_older = node->incarnation <= ph_sys_node_at(ts->sys, PH_SELF)->incarnation;
   bool suspects_partition = !ph_list_empty(&ts->absent) || ph_now(ts->sys->env) < ts->suspect_until;
-  return is_older || suspects_partition;
+  return is_older(ts, node) || suspects_partition;
 }
 
 void ph__gaps_report(ph_topics *ts, const ph_nodeent *node) {
@@ -77,6 +87,11 @@ void ph__gaps_free(ph_topics *ts) {
 
 void ph_topics_named(ph_topics *ts) {
   ts->has_published = false;
+  ts->has_missed_join = false;
+}
+
+void ph_topics_join_expires(ph_topics *ts) {
+  ts->has_missed_join = true;
 }
 
 void ph_topics_forget(ph_topics *ts, const char *name, size_t n) {

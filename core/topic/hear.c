@@ -295,7 +295,8 @@ void ph_topics_up(ph_topics *ts, ph_nodeent *node) {
   ph__gaps_meet(ts, node);
   if (!node->topics) node->topics = peer_new(ts, node);
   if (!node->topics) return;
-  if (ts->may_be_cut_off) report_gap(ts, node);
+  bool is_met_late = is_first_meeting && ph__was_out_of_reach(ts, node);
+  if (ts->may_be_cut_off || is_met_late) report_gap(ts, node);
   ph__early_begin(node->topics);
   if (is_first_meeting && ts->is_joining) node->topics->early = 0; /* all are kept for it */
   node->topics->asks = true;

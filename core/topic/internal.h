@@ -211,7 +211,8 @@ void ph__early_free(ph_topics *ts);
 void ph__gaps_suspect(ph_topics *ts); /* Unknown nodes may be running, until one is met. */
 void ph__gaps_lose(ph_topics *ts, const ph_nodeent *node); /* It may still be running. */
 void ph__gaps_meet(ph_topics *ts, const ph_nodeent *node);
-bool ph__may_have_missed(const ph_topics *ts, const ph_nodeent *node); /* at the first meeting */
+bool ph__may_have_missed(const ph_topics *ts, const ph_nodeent *node);  /* at the first meeting */
+bool ph__was_out_of_reach(const ph_topics *ts, const ph_nodeent *node); /* likewise */
 /* All subscribers of this node may have missed messages of that one. */
 void ph__gaps_report(ph_topics *ts, const ph_nodeent *node);
 void ph__gaps_free(ph_topics *ts);

@@ -59,6 +59,7 @@ typedef struct ph_topics {
 
   /* gaps.c */
   bool has_published;     /* as a node, a message that was not kept for the nodes yet to come */
+  bool has_missed_join;   /* a part of the `join` list has not answered in time */
   ph_list absent;         /* nodes that were lost, and may be running */
   uint64_t suspect_until; /* a node that is met before then may come from behind a partition, ns */
 
@@ -138,6 +139,7 @@ bool ph_subscribers_next(ph_topics *ts, const char *name, size_t n, ph_subscribe
 /* The cluster's events. */
 void ph_topics_named(ph_topics *ts);            /* this node has started */
 void ph_topics_joining(ph_topics *ts, bool on); /* it looks for the nodes of its `join` list */
+void ph_topics_join_expires(ph_topics *ts);     /* ... and has not found all of them in time */
 bool ph_topics_have_early(const ph_topics *ts); /* True while messages wait for other nodes. */
 void ph_topics_forget(ph_topics *ts, const char *name, size_t n); /* that node will not return */
 void ph_topics_up(ph_topics *ts, ph_nodeent *node);               /* or its link was made again */

@@ -40,6 +40,39 @@ describe("a subscriber whose node keeps another node in view", function()
   end)
 end)
 
+describe("a subscriber on a node whose join list does not answer", function()
+  --- The nodes from `first` on start behind a partition, so the others have not lost them.
+  local function start_cut_off(first, others, newcomers)
+    local cluster <close> = testing.cluster { nodes = 3 }
+    for i = first, 3 do cluster[i]:stop() end
+    cluster:cut(others, newcomers)
+    for i = first, 3 do cluster[i]:start() end
+    cluster[3]:run(subscribe)
+    cluster:sleep(30000)
+    cluster[1]:run(function() phub.topic.publish("room", "lost") end)
+    cluster:heal()
+    cluster:sleep(60000)
+    return cluster[3]:run(heard)[1]
+  end
+
+  it("learns of the gap", function() assert.equal("topic_missed", start_cut_off(3, { 1, 2 }, { 3 })) end)
+
+  it("does so if its node has met another new one", function()
+    assert.equal("topic_missed", start_cut_off(2, { 1 }, { 2, 3 }))
+  end)
+
+  it("is told of no gap when the others only start later", function()
+    local cluster <close> = testing.cluster { nodes = 2 }
+    for i = 1, 2 do cluster[i]:stop() end
+    cluster[1]:start()
+    cluster[1]:run(subscribe)
+    cluster:sleep(30000)
+    cluster[2]:start()
+    cluster:sleep(30000)
+    assert.same({}, cluster[1]:run(heard))
+  end)
+end)
+
 describe("a message that a node publishes as it starts", function()
   local function restart(during_start)
     local cluster <close> = testing.cluster { nodes = 3, time = 0, setup = function()
