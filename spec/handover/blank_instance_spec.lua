@@ -141,7 +141,9 @@ describe("a start function that polls its new instance", function()
   for _, kind in ipairs { "hot_swap", "cold_swap", "durable" } do
     for _, how in ipairs { "by calls", "in memory", "slowly", "in a helper" } do
       it(("sees the effect of a timer: %s, %s"):format(how, kind), function()
-        assert.same({ "timer" }, (poll(kind, how)))
+        local early, _, log = poll(kind, how)
+        assert.same({ "timer" }, early)
+        assert.matches("handles a timer before it has the child's state", log)
       end)
     end
   end
@@ -257,6 +259,18 @@ it("a start function that retries a connection for a short time lets no timer pa
     end
   end)
   assert.same({}, early)
+end)
+
+it("an init that retries a connection for long lets no timer pass", function()
+  local early, later, log = move("durable", function()
+    function package.loaded.server.in_init()
+      phub.gen_server.timer("first", 0)
+      for _ = 1, 80 do phub.process.sleep(100) end
+    end
+  end)
+  assert.same({}, early)
+  assert.same({ "timer" }, later)
+  assert.not_matches("handles a timer", log)
 end)
 
 describe("a start function that waits for an outside message", function()

@@ -41,6 +41,7 @@ static void on_patience(ph_timer *t);
 void lph_gate_begin(lph_gate *gate, lph_ctx *ctx, lph_gate_timers timers) {
   PH_ASSERT(ctx->cur->kind == LPH_T_START && !gate->start);
   *gate = (lph_gate){.start = ctx->cur, .sender = ph_ref_new(ctx->sys), .timers = timers};
+  gate->warns_of_timer = timers != LPH_TIMERS_PASS;
   ph_timer_init(&gate->patience, on_patience);
   gate->start->gate = gate;
 }
@@ -209,6 +210,17 @@ static bool passes_timers(const insider *server, ph_sys *sys) {
   return owes_reply || server->gate->timers == LPH_TIMERS_PASS;
 }
 
+/* That the start needs the timer is a guess: a function that retries a connection looks alike. */
+static void warn_of_timer(lph_gate *gate, const ph_proc *p) {
+  char server[PH_PROC_TEXT];
+  if (!gate->warns_of_timer) return;
+  gate->warns_of_timer = false;
+  ph_logf(p->sys->env, PH_LOG_WARN,
+          "%s handles a timer before it has the child's state, because its start function seems to "
+          "wait for it; use process.send_after for such a timer, or let the function wait in init",
+          ph_proc_show(p->sys, p->pid, server));
+}
+
 bool lph_gate_admit(lph_proc *lp) {
   ph_proc *p = lp->p;
   insider *server = find_insider(lph_proc_ctx(lp), p->pid);
@@ -224,6 +236,7 @@ bool lph_gate_admit(lph_proc *lp) {
       note_held(server->gate, p, m);
       continue;
     }
+    if (m->cls == PH_C_TIMER) warn_of_timer(server->gate, p);
     if (m->cls == PH_C_CALL) watch_call(p->sys, server, m->ref);
     move_to_front(p, at->last);
     at->last = NULL;

@@ -36,6 +36,7 @@ typedef struct lph_gate {
   bool has_held_timer;
   bool is_late; /* `patience` has fired */
   bool has_explained;
+  bool warns_of_timer; /* a state follows, and no timer has passed yet */
 } lph_gate;
 
 /* The current task is about to run a start function for a child whose state is kept. */
