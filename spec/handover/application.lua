@@ -1,4 +1,4 @@
--- The program of each node: a hub of diaries, whose callbacks can be slow or failing, and writers that add entries to them.
+-- The program of each node: a hub of diaries, whose callbacks can be slow or failing.
 local phub = require "phub"
 
 local gen_server, process, strategy = phub.gen_server, phub.process, phub.strategy
@@ -9,8 +9,6 @@ local application = {}
 
 local delays = {} -- by callback: the most ms that it takes
 local outages = {} -- by callback: until when it raises an error
-local acknowledged = {} -- { id, entry }
-local is_writing = false
 
 local function enter(callback)
   if delays[callback] then process.sleep(math.random(0, delays[callback])) end
@@ -80,7 +78,7 @@ function application.start_plain()
   return process.spawn_link(run_plain)
 end
 
--- ---- Writers
+-- ---- Requests
 
 local requests = 0
 
@@ -92,36 +90,14 @@ local function ask(id, request)
   return process.receive(function(reply) return reply.request == request.number end, CALL_MS)
 end
 
-local function write(id, entry)
-  local reply = ask(id, { entry = entry })
-  if reply then table.insert(acknowledged, { id = id, entry = entry }) end
-  return reply
-end
-
 --- An id begins with the kind of its process: "server" or "plain".
 function application.open(ids)
   for _, id in ipairs(ids) do
     local spec = { id = id, start = { "spec.handover.application", "start_" .. id:match "^%a+" } }
     assert(phub.start_child("h", spec, { awaitable = true }):await().status == "ok")
-    assert(write(id, "opened"))
+    assert(ask(id, { entry = "opened" }))
   end
 end
-
-function application.start_writers(ids)
-  is_writing = true
-  for _, id in ipairs(ids) do
-    process.spawn(function()
-      local count = 0
-      while is_writing do
-        count = count + 1
-        write(id, phub.node.self() .. " " .. count)
-        process.sleep(math.random(4000))
-      end
-    end)
-  end
-end
-
-function application.acknowledged() return acknowledged end
 
 --- Returns the diaries that answer, by id. A server's says whether its timer and its subscription work.
 function application.read(ids)
@@ -140,15 +116,8 @@ end
 
 -- ---- The node
 
-local QUORUMS = {
-  static_quorum = { quorum_size = 3 },
-  majority_quorum = { initial_cluster_size = 3, forget_leavers = true },
-  dynamic_quorum = { quorum_size = 25 },
-}
-
 function application.start(settings)
   local replication = { replication_factor = settings.replicas, replication_model = "active_passive" }
-  local quorum = settings.quorum or nil
   assert(phub.start_link {
     hub_id = "h",
     dsup_shutdown_timeout = settings.stop_ms,
@@ -156,14 +125,11 @@ function application.start(settings)
       handover = true, confirm_handover = settings.confirms or nil, handover_data_wait = settings.data_wait,
     },
     redundancy_strategy = (settings.replicas or 1) > 1 and strategy.redundancy.replication(replication) or nil,
-    partition_tolerance_strategy = quorum and strategy.partition_tolerance[quorum](QUORUMS[quorum]),
   })
 end
 
 function application.set_delays(given) delays = given end
 
 function application.break_callback(callback, ms) outages[callback] = process.now() + ms end
-
-function application.stop_writers() is_writing = false end
 
 return application

@@ -26,11 +26,13 @@ local function new_history()
   }
 end
 
+local IS_OF_NODE = { drain = true, leave = true, probe = true, finished = true, final_job = true }
+
 local function broken_rules(change)
   local history, journal, rules = new_history(), {}, {}
   change(history)
   for _, entry in pairs(history) do
-    entry.child = entry.kind and entry.kind ~= "drain" and "c" or nil
+    entry.child = entry.kind and not IS_OF_NODE[entry.kind] and "c" or nil
     if entry.kind then table.insert(journal, entry) end
   end
   table.sort(journal, function(a, b) return a.at < b.at end)
@@ -84,7 +86,34 @@ local FAULTS = {
     h.plan.children.c.static = true
     h.final.spec = { durable = true }
   end,
+  ["job-again"] = function(h)
+    for at = 1, 2 do h[at] = { kind = "finished", at = at, job = "j" } end
+  end,
+  ["job-listed"] = function(h)
+    h.finished = { kind = "finished", at = 1, job = "j" }
+    h.final_job = { kind = "final_job", at = 2, job = "j", is_listed = true }
+  end,
+  ["jobs-unfinished"] = function(h) h.final_job = { kind = "final_job", at = 2, job = "j" } end,
 }
+
+local FAULTS_UNDER_STRAIN = {
+  ["no-answer"] = function(h) h.final.result = nil end,
+  ["write-twice"] = function(h) h.call.message, h.sent_call = message(1), nil end,
+  ["write-lost"] = function(h) h.topic.version, h.topic.writer, h.timer.version, h.call.version = 0, nil, 1, 2 end,
+  ["state-lost"] = function(h) h.loss = { kind = "loss", at = 35, reason = "the stop has ended" } end,
+  ["timer-lost"] = function(h) h.timer.message = {} end,
+  ["subscription-lost"] = function(h) h.topic.message = {} end,
+  ["stop-late"] = function(h) h.leave = { kind = "leave", at = 15, ended = 64000 } end,
+}
+
+local function broken_rules_under_strain(change)
+  return broken_rules(function(h)
+    h.plan.pace = {}
+    h.probe = { kind = "probe", at = 45 }
+    h.sent_cast.how = "call"
+    change(h)
+  end)
+end
 
 describe("the checks of graceful moves", function()
   it("accept a move that the child does not notice", function() assert.equal("", broken_rules(function() end)) end)
@@ -110,6 +139,18 @@ describe("the checks of graceful moves", function()
   for rule, change in pairs(FAULTS) do
     it("report " .. rule, function() assert.equal(rule, broken_rules(change)) end)
   end
+
+  for rule, change in pairs(FAULTS_UNDER_STRAIN) do
+    it("report " .. rule .. " under strain", function() assert.equal(rule, broken_rules_under_strain(change)) end)
+  end
+
+  it("accept a logged loss after a short stop", function()
+    assert.equal("", broken_rules_under_strain(function(h)
+      h.plan.stop_ms = 1500
+      FAULTS_UNDER_STRAIN["write-lost"](h)
+      FAULTS_UNDER_STRAIN["state-lost"](h)
+    end))
+  end)
 end)
 
 it("a plan without a feature differs in nothing else", function()

@@ -1,13 +1,16 @@
 -- The plan of a seed: the settings of the hubs, the habits of the children, and the steps of the operator.
 local draw = require "spec.plain.draw"
 local steps = require "spec.moves.steps"
+local strain = require "spec.moves.strain"
+
+local FINALE_MS = 600
 
 local plans = {}
 
 --- How likely each feature is, for a plan, a child or a step.
 plans.FEATURES = {
   latency = 0.7, handover = 0.75, hot_swap = 0.5, quorum = 0.2, postgresql = 0.2, directory = 0.15,
-  max_defer_time = 0.3, turns_durable = 0.3, crowd = 0.02,
+  max_defer_time = 0.3, turns_durable = 0.3, crowd = 0.02, confirms = 0.5, finishers = 0.7, strain = 0.3,
 
   durable = 0.4, static = 0.25, traps = 0.6, slow_callbacks = 0.35, slow_terminate = 0.3, start_waits = 0.25,
   converts = 0.5, init_timer = 0.6, ticks = 0.5, timers = 0.6, init_topic = 0.3, later_topics = 0.3, info = 0.3,
@@ -108,17 +111,37 @@ local function draw_step(plan, number)
   }
 end
 
+--- The last step of a plan may coincide with the moves and ends of many jobs: see node/finishers.lua.
+local function draw_finale()
+  local name = draw.pick(false, "drain", "join", "leave")
+  local step = { name = not skipped[name] and name, node = math.random(60), target = 0, jobs = {}, finishers = {} }
+  step.delay_ms = math.random(FINALE_MS)
+  for i = 1, 24 do
+    local job = { id = "finisher" .. i, moves = {} }
+    job.opening_ms = draw.pick(0, 0, 50)
+    job.closing_ms = draw.pick(0, 20, 300)
+    job.kind = draw.pick("plain", "plain", "saves", "durable", "process")
+    for m = 1, math.random(0, 3) do -- one without a target is a restart
+      job.moves[m] = { at = math.random(FINALE_MS), target = draw.chance(0.75) and math.random(60) }
+    end
+    job.ends_at = job.moves[1] and job.moves[1].at + draw.pick(0, 5, 30, 100, 330) or math.random(FINALE_MS)
+    step.finishers[i] = job
+  end
+  return step
+end
+
 ---@param skip? table<string, true>  features and steps
 function plans.draw(seed, skip)
   math.randomseed(seed)
   skipped = skip or {}
+  if maybe "strain" then return strain.draw(seed, skipped) end
   local plan = {
     seed = seed,
     nodes = math.random(2, 4),
     latency = maybe("latency", 1, 5, 20) or 0,
     handover = maybe "handover" or false,
     hot_swap = maybe "hot_swap",
-    quorum = maybe "quorum",
+    quorum = maybe("quorum", "static_quorum"),
     max_defer_time = maybe("max_defer_time", 2000),
     database = maybe("postgresql", "postgresql://test"),
     directory = maybe "directory",
@@ -128,6 +151,8 @@ function plans.draw(seed, skip)
     busy = {}, -- the children that have clients
     steps = {},
   }
+  plan.min_members = plan.quorum and 2 or 1
+  plan.confirms = maybe "confirms"
   for i = 1, math.random(2, 5) do
     local child = draw_child("child" .. i)
     child.static = maybe "static"
@@ -139,6 +164,7 @@ function plans.draw(seed, skip)
     add_child(plan, { id = "listed", static = true, turns_durable = true })
   end
   for i = 1, math.random(3, 6) do plan.steps[i] = draw_step(plan, i) end
+  plan.finale = maybe("finishers", draw_finale())
   for i = 1, maybe("crowd", 600, 1200) or 0 do add_child(plan, { id = "crowd" .. i, is_idle = true, first_ms = 0 }) end
   return plan
 end

@@ -12,7 +12,7 @@ end
 steps.leave = { weight = 3 }
 function steps.leave.run(run, step)
   run:trouble(run:member(step.target), step.trouble)
-  run:leave(run:member(step.node))
+  run:leave(run:member(step.node), step.stops_hub_first)
 end
 
 steps.drain = { weight = 2 }
@@ -36,6 +36,13 @@ function steps.migrate.run(run, step, request)
     request.child = id
     run:request(run:member(step.node), request)
   end
+end
+
+-- Only plans under strain have this step: a child asks to stay, and never lets go.
+steps.defer = { weight = 0 }
+function steps.defer.run(run, step, request)
+  request.subject = step.child
+  run:request(run:member(step.node), request)
 end
 
 -- The changes of a rolling restart. Restarted nodes read them from the plan.
@@ -63,7 +70,7 @@ end
 steps.roll = { weight = 1 }
 function steps.roll.run(run, step)
   run:settle()
-  if #run.members <= run.min_members then run:join() end
+  if #run.members <= run.plan.min_members then run:join() end
   changes[step.change](run.plan)
   run:note { kind = "roll", change = step.change }
   for _, node in ipairs { table.unpack(run.members) } do

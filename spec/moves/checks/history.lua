@@ -2,8 +2,10 @@
 local History = {}
 History.__index = History
 
-local OWN_KINDS = { "init", "callback", "terminate", "sent", "stop", "restart", "migrate", "placed", "final", "hang" }
-local NODE_KINDS = { "leave", "drain", "undrain", "roll", "published" }
+local OWN_KINDS = {
+  "init", "callback", "terminate", "sent", "stop", "restart", "migrate", "placed", "final", "hang", "loss",
+}
+local NODE_KINDS = { "leave", "drain", "undrain", "roll", "published", "defer", "probe", "finished", "final_job" }
 
 --- The first entry that passes the test.
 function History.find(entries, test)

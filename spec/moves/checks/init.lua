@@ -1,9 +1,11 @@
 -- Judges a journal: each child must have behaved like one server that never moved.
 local endings = require "spec.moves.checks.endings"
+local finishers = require "spec.moves.checks.finishers"
 local History = require "spec.moves.checks.history"
 local lineage = require "spec.moves.checks.lineage"
 local messages = require "spec.moves.checks.messages"
 local requests = require "spec.moves.checks.requests"
+local survival = require "spec.moves.checks.survival"
 local timers = require "spec.moves.checks.timers"
 local topics = require "spec.moves.checks.topics"
 
@@ -38,8 +40,14 @@ function checks.judge(plan, journal)
     table.insert(failures, ("%s: %s at %.1f ms: %s"):format(rule, subject, entry.at, format:format(...)))
   end
   local histories, node_entries = History.split(plan, journal, fail)
-  requests.check_drains(plan, node_entries.drain, fail)
-  for _, history in ipairs(histories) do judge_child(history) end
+  if plan.pace then
+    survival.check_leaves(plan, node_entries.leave, fail)
+    for _, history in ipairs(histories) do survival.check_child(history) end
+  else
+    requests.check_drains(plan, node_entries.drain, fail)
+    finishers.check(node_entries, fail)
+    for _, history in ipairs(histories) do judge_child(history) end
+  end
   return failures
 end
 

@@ -6,6 +6,7 @@ local phub = require "phub"
 local process = phub.process
 
 local IDLE_PAUSE_MS = 400
+local STRAINED_PAUSE_MS = 4000 -- such a history lasts for minutes
 
 local clients = { hurry_until = 0 }
 
@@ -40,13 +41,15 @@ local function draw_message(child)
 end
 
 local function pause(hurried_ms)
-  process.sleep(math.random(0, process.now() < clients.hurry_until and hurried_ms or IDLE_PAUSE_MS))
+  local idle_ms = here.plan.pace and STRAINED_PAUSE_MS or IDLE_PAUSE_MS
+  process.sleep(math.random(0, process.now() < clients.hurry_until and hurried_ms or idle_ms))
 end
 
 local function send_to(id)
   while not clients.is_stopped and phub.is_alive "main" do
     local message = draw_message(here.plan.children[id])
     local how = message.op == "defer" and "call" or draw.pick("call", "cast", "cast", "send")
+    if here.plan.pace then how = "call" end -- only acknowledged writes count
     here.send(("%s to %s"):format(here.name, id), id, how, message)
     pause(12)
   end

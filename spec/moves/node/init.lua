@@ -1,5 +1,7 @@
 -- The program of a simulated node, as run.lua calls it.
 local clients = require "spec.moves.node.clients"
+local draw = require "spec.plain.draw"
+local finishers = require "spec.moves.node.finishers"
 local here = require "spec.moves.node.here"
 local phub = require "phub"
 local plans = require "spec.moves.plan"
@@ -7,7 +9,13 @@ local requests = require "spec.moves.node.requests"
 
 local HUBS = { "main", "other" }
 
-local node = { start_clients = clients.start, place_of = requests.place_of }
+local node = {
+  start_clients = clients.start,
+  place_of = requests.place_of,
+  start_finishers = finishers.start,
+  move_finishers = finishers.move_and_finish,
+  inspect_finishers = finishers.inspect,
+}
 local open_requests = 0
 
 local function static_specs(plan, hub)
@@ -17,6 +25,22 @@ local function static_specs(plan, hub)
     if child.static and child.hub == hub then table.insert(specs, plans.spec_of(child, plan.version)) end
   end
   return specs
+end
+
+local function quorum_of(plan)
+  local options = {
+    static_quorum = { quorum_size = plan.min_members },
+    majority_quorum = { initial_cluster_size = plan.min_members, forget_leavers = true },
+    dynamic_quorum = { quorum_size = 25 },
+  }
+  return plan.quorum and phub.strategy.partition_tolerance[plan.quorum](options[plan.quorum]) or nil
+end
+
+local function redundancy_of(plan)
+  local replication = phub.strategy.redundancy.replication
+  if plan.replicates then return replication {} end
+  if (plan.replicas or 1) == 1 then return nil end
+  return replication { replication_factor = plan.replicas, replication_model = "active_passive" }
 end
 
 function node.start_hubs(plan, name, folder)
@@ -31,10 +55,15 @@ function node.start_hubs(plan, name, folder)
       child_specs = static_specs(plan, hub),
       child_specs_version = plan.version,
       storage = plan.database or (plan.directory and folder .. hub),
-      migration_strategy = migration { handover = plan.handover, max_defer_time = plan.max_defer_time },
-      partition_tolerance_strategy = plan.quorum and strategy.partition_tolerance.static_quorum { quorum_size = 2 },
+      migration_strategy = migration {
+        handover = plan.handover,
+        max_defer_time = plan.max_defer_time,
+        confirm_handover = plan.hot_swap and plan.confirms or nil,
+      },
+      dsup_shutdown_timeout = plan.stop_ms,
+      partition_tolerance_strategy = quorum_of(plan),
       distribution_strategy = plan.max_load and strategy.distribution.consistent_hashing { max_load = plan.max_load },
-      redundancy_strategy = plan.replicates and strategy.redundancy.replication {},
+      redundancy_strategy = redundancy_of(plan),
     })
   end
 end
@@ -53,7 +82,16 @@ function node.start_children()
     local child = plan.children[id]
     local message = child.later_topics and { op = "subscribe", topic = "later_topics", info = 0 } or {}
     if not child.is_idle then assert(here.send("first", id, "call", message)) end
+    local tick = { op = "set_timer", name = "kept", ms = child.kept_tick_ms, every = true }
+    if tick.ms then assert(here.send("first", id, "call", tick)) end
   end
+end
+
+--- Gives each server the occasion to show that its subscription and its timer work.
+function node.probe()
+  here.note { kind = "probe" }
+  phub.topic.publish("later_topics", { publisher = "probe", serial = 1 })
+  phub.process.sleep(here.plan.children.child1.kept_tick_ms + 1000)
 end
 
 --- The last call to a child shows whether the final state has all earlier changes.
@@ -82,12 +120,28 @@ function node.has_requests() return open_requests > 0 end
 
 function node.is_settled(members)
   for _, hub in ipairs(HUBS) do
-    if phub.is_locked(hub) or #phub.nodes(hub, { include_local = true }) ~= members then return false end
+    if phub.is_locked(hub) or phub.is_partitioned(hub) then return false end
+    if #phub.nodes(hub, { include_local = true }) ~= members then return false end
     for _, instances in pairs(phub.process_list(hub)) do
       if not next(instances) then return false end
     end
   end
   return open_requests == 0
+end
+
+function node.await_members(names)
+  for _, name in ipairs(names) do
+    while not table.concat(phub.nodes("main", { include_local = true }), " "):find(name, 1, true) do
+      phub.process.sleep(20)
+    end
+  end
+end
+
+--- Each callback is slow on some nodes. Without a pace, none is.
+function node.draw_delays(pace)
+  for _, callback in ipairs { "init", "prepare", "alter", "terminate" } do
+    here.delays[callback] = pace and (pace.delays[callback] or 0) // draw.pick(1, 1, 6, 100)
+  end
 end
 
 function node.set_trouble(trouble, deadline)

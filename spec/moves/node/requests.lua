@@ -10,8 +10,12 @@ function requests.place_of(id)
   return (next(instances or {}))
 end
 
-function requests.leave()
+function requests.leave(entry)
   here.is_leaving = true
+  if entry.stops_hub_first then
+    phub.stop "main"
+    entry.hub_stopped = phub.process.now()
+  end
   return phub.node.stop()
 end
 
@@ -31,6 +35,11 @@ function requests.drain(entry)
 end
 
 function requests.undrain() return phub.undrain "main" end
+
+function requests.defer(entry)
+  if here.plan.children[entry.subject].is_process then return true end
+  return phub.send("main", entry.subject, { op = "stay", name = "release", ms = math.maxinteger >> 32 })
+end
 
 function requests.migrate(entry)
   entry.before = requests.place_of(entry.child)

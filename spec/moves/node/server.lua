@@ -73,6 +73,8 @@ function server.init(id)
   local state = { id = id, version = 0, born = process.now(), infos = {} }
   note("init", state)
   process.trap_exit(child.traps or false)
+  here.delay "init"
+  if here.plan.pace and here.trouble() == "start" then error "trouble" end
   if child.first_ms then gen_server.timer("first", child.first_ms) end
   if child.tick_ms then gen_server.timer("tick", child.tick_ms, { every = true }) end
   if child.init_topic then subscribe(state, "init_topic", 0) end
@@ -101,6 +103,7 @@ function server.terminate(state)
   local child, entry = here.plan.children[state.id], note("terminate", state)
   local _ <close> = setmetatable({}, { __close = function() entry.exited = process.now() end }) -- also if killed
   if child.asks and state.version > 0 then ask(child) end
+  here.delay "terminate"
   if child.terminate_ms then process.sleep(child.terminate_ms) end
   entry.ended = process.now()
 end
@@ -109,15 +112,42 @@ local converting = {}
 for name, callback in pairs(server) do converting[name] = callback end
 
 function converting.prepare_handover_state(state)
+  here.delay "prepare"
   local would_crash = here.plan.children[state.id].durable
   if here.trouble() == "prepare" and not would_crash then error "trouble" end
   return { wrapped = state }
 end
 
 function converting.alter_handover_state(_, handed)
+  here.delay "alter"
   if here.trouble() == "slow_alter" then process.sleep(math.random(2) == 1 and 200 or 3500) end
   if here.trouble() == "alter" then error "trouble" end
   return handed.wrapped
+end
+
+--- A child that is no server hands over its state by messages.
+local function run_process(state)
+  while true do
+    local message = process.receive()
+    if message[2] == "send_handover_state" then
+      local handed = converting.prepare_handover_state(state)
+      process.send(message[3], { "process_hub", "handover", message[4], { state = handed } })
+    elseif message[2] == "handover" then
+      local handed, options = message[4].state, message[4].opts
+      -- An error after the end of the move would be an ordinary crash.
+      state = options.confirm_handover and converting.alter_handover_state(state, handed) or handed.wrapped
+      process.send(options.confirmation_receiver, { "process_hub", "handover_confirmed", message[3] })
+    elseif message.request then
+      handle(state, message.request)
+      if message.caller then process.send(message.caller, { key = message.request.key }) end
+    end
+  end
+end
+
+local function start_process(id)
+  here.delay "init"
+  if here.trouble() == "start" then return nil, "trouble" end
+  return process.spawn_link(run_process, { id = id, version = 0 })
 end
 
 local has_started = {} -- on this node, by id
@@ -131,7 +161,8 @@ end
 
 local function start(id)
   local child = here.plan.children[id]
-  local trouble = not child.is_service and here.trouble()
+  if child.is_process then return start_process(id) end
+  local trouble = not child.is_service and not here.plan.pace and here.trouble()
   if trouble == "start" then return nil, "trouble" end
   local is_new_here = not has_started[id]
   has_started[id] = true
