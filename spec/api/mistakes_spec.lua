@@ -1,56 +1,11 @@
 -- A beginner's mistakes: each gets one message, with its cause and the line that is marked `--!`.
 local folders = require "spec.support.folders"
-local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
--- The code runs three times, so each warning has the chance to repeat itself.
-local PROGRAM = [[
-package.path = arg[0]:gsub("main", "?") .. ";" .. package.path
-local phub = require "phub"
-local process, gen_server = phub.process, phub.gen_server
-local hub = assert(phub.start_link { hub_id = "h" })
-local function start(id, ...) return hub:start_child({ id = id, start = { ... } }, { awaitable = true }):await() end
-local function server(module)
-  module.init = module.init or function() return { n = 0 } end
-  return gen_server.start(module, 0)
-end
-phub.run(function() for round = 1, 3 do
-  local id = "c" .. round
-%s
-  process.sleep(5)
-end end)
-]]
-
-local function line_of(text)
-  local before = text:match "^(.-)%-%-!"
-  return before and select(2, before:gsub("\n", "")) + 1
-end
-
--- Returns the result, the lines on stderr, and the marked place.
-local function run(main, module)
-  local folder = folders.new()
-  folders.write(folder .. "/main.lua", main)
-  folders.write(folder .. "/child.lua", module or "")
-  local program = os_process.script(folder .. "/main.lua", { env = { PHUB_LOG = "warn" } })
-  local result, lines = program:wait(), {}
-  for line in logs.without_slowness(program.errors):gmatch "[^\n]+" do table.insert(lines, line) end
-  if line_of(main) then return result, lines, "main.lua:" .. line_of(main) end
-  return result, lines, line_of(module or "") and "child.lua:" .. line_of(module)
-end
-
-local function warns(name, cause, code, module)
-  it(name, function()
-    local result, lines, place = run(PROGRAM:format(code), module)
-    local all, warnings = table.concat(lines, "\n"), {}
-    assert.same({ code = 0 }, result, all)
-    for _, line in ipairs(lines) do
-      if not line:find "error: process .* crashed" then table.insert(warnings, line) end
-    end
-    assert.equal(1, #warnings, all)
-    assert.matches(cause, warnings[1])
-    assert.matches(place .. ": ", warnings[1], 1, true)
-  end)
-end
+local fixture = assert(loadfile("spec/api/mistakes_fixture.lua", "t", _ENV))()
+local PROGRAM = fixture.PROGRAM
+local run = fixture.run
+local warns = fixture.warns
 
 local function is_quiet(name, code)
   it(name, function() assert.same({ { code = 0 }, {} }, { run(PROGRAM:format(code)) }) end)
@@ -303,13 +258,6 @@ describe("a certain mistake is an error", function()
 end)
 
 describe("what is legal, but hardly meant, gets a warning", function()
-  local ACTORS = [[
-    local actor = require "phub.actor"
-    if round == 1 then require "child" actor.start() end
-    actor "box"(id):go()]]
-  local BOX = 'local actor = require "phub.actor" local Box = actor("box", {}) function Box:ring() end\n'
-
-  warns("a delay as a time", "use actor.after", ACTORS, BOX .. 'function Box:go() actor.at(60000, "ring") end --!')
   warns("a timeout in seconds", "heartbeat_timeout is in milliseconds", [[
     phub.stop(hub) phub.node.start { name = "a@127.0.0.1", heartbeat_timeout = 60 } --!]])
 
@@ -346,22 +294,6 @@ describe("what is legal, but hardly meant, gets a warning", function()
   is_quiet("but not its other methods", STRATEGY:format [[
     function own:init_ring() end function own:unit() end function own:belongs() end
     function own:child_init() end function own:children_init() return true end]])
-
-  it("but not a program that fails before it starts its actors", function()
-    local _, lines = run 'local actor = require "phub.actor"\nactor("box", {})\nerror "no"\nactor.start()'
-    assert.not_matches("warn:", table.concat(lines))
-  end)
-
-  it("a file of actors that Lua runs", function()
-    local result, lines, place = run '\nrequire "phub.actor"("box", {}) --!'
-    assert.same({ { code = 0 }, 1 }, { result, #lines })
-    assert.matches(place .. ": the program has ended without starting its actors. Run phub serve", lines[1], 1, true)
-  end)
-
-  it("and a failed method logs only the program's frames", function()
-    local _, lines, place = run(PROGRAM:format(ACTORS), BOX .. 'function Box:go() error("no", 0) end --!')
-    assert.matches("has failed in go%(%): no <%- stack traceback: <%- %S*" .. place .. ": in [^<]*$", lines[1])
-  end)
 end)
 
 describe("the warnings", function()

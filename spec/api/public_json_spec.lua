@@ -46,16 +46,6 @@ describe("phub.json", function()
     end
   end)
 
-  -- Journals compare the texts. spec/upgrade/json_texts.lua shows where they differ.
-  it("writes the texts and errors of 0.7.0 for generated values, if errors may show keys", function()
-    local p = os_process.lua [[
-      local crypto = require "phub.crypto"
-      require "phub.app.core".show_values()
-      print(crypto.hex(crypto.digest("sha256", table.concat(require "spec.support.json_texts"(1, 3000), "\n"))))]]
-    assert.equal(0, p:wait(60000).code, p.errors)
-    assert.equal("377e38b6e20c8d16278b18f1b9d0c87d80c5de7ae51c83dd2b4bfae161ada115\n", p.out)
-  end)
-
   it("sorts names, and keeps integers and floats apart", function()
     assert.equal('{"a":1,"b":1.0,"c":19.99,"d":"\\u0000"}', json.encode { d = "\0", c = 19.99, b = 1.0, a = 1 })
     assert.equal("float", math.type(json.decode "1.0"))

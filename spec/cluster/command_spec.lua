@@ -5,39 +5,10 @@ local eventually = require "spec.support.eventually"
 local os_process = require "spec.support.os_process"
 local uv = require "luv"
 
-local WRITE_ONLY, NONBLOCK = 1, 2048 -- flags of open(2)
+local fixture = assert(loadfile("spec/cluster/command_fixture.lua", "t", _ENV))()
+local SERVER = fixture.SERVER
 
--- What the children of these specs are: each node has this module.
-local SERVER = [[
-  local gen_server = require "phub.gen_server"
-  local server = {}
-  package.loaded["spec.told"] = {
-    start = function(...) return gen_server.start_link(server, { ... }) end,
-    refuse = function() return nil, "no database" end,
-    spin = function()
-      return phub.process.spawn_link(function()
-        while true do
-          for _ = 1, 10000 do end
-          phub.process.yield()
-        end
-      end)
-    end,
-  }
-  function server.init(given)
-    if is_dry then return nil, "no water" end
-    return given
-  end
-  function server.handle_cast(state, message) state[#state + 1] = message end
-  function server.handle_call(state, message)
-    if message == "given" then return state end
-    if type(message) == "number" then return message end
-    if message.child then return phub.call("house", message.child, "hang", math.huge) end
-    if message.process then return gen_server.call(message.process, "hang", math.huge) end
-    if message == "hang" then phub.process.sleep(math.huge) end
-    if message == "fail" then error("ouch", 0) end
-    return message
-  end
-]]
+local WRITE_ONLY, NONBLOCK = 1, 2048 -- flags of open(2)
 
 describe("the command phub", function()
   local c
@@ -93,17 +64,6 @@ describe("the command phub", function()
       says("stop kitchen", 0, "^kitchen has ended on " .. where .. "\n$")
       says("why kitchen", 1, "^kitchen is not meant to run: ")
       says("call kitchen given", 1, "^$", "^phub: no_child: no hub here knows the child kitchen\n$")
-    end)
-
-    it("starts a child with exactly_once, and casts to it", function()
-      c[1]:eval [[ require "spec.support.purse".start_hub(1) ]]
-      finally(function() c[1]:eval [[ phub.stop "h" ]] end)
-      says("start till spec.told start --exactly-once --hub h", 0)
-      assert.is_true(c[1]:eval [[ return phub.child_lookup("h", "till").exactly_once ]])
-      says("cast till --value [1,2]", 0, "^$")
-      says("call till given --json", 0, "^%[%[1,2%]%]\n$")
-      says("stop till --yes", 0)
-      says("cast till 1", 1, "^$", "^phub: no_child")
     end)
 
     it("takes text as text, and values as JSON", function()

@@ -4,34 +4,24 @@ local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
-local gateway = require "spec.support.gateway"
+local commands = require "spec.support.commands"
+local http_client = require "spec.support.http_client"
 local os_process = require "spec.support.os_process"
 
-local UNSET = { PHUB_IN_MEMORY = false }
-local IN_MEMORY = '{ hub_id = "h", storage = false }'
-local REMEDIES = "storage, a directory.*storage = false.*PHUB_IN_MEMORY=1"
-local WAIT_MS = 30000
+local fixture = assert(loadfile("spec/cluster/in_memory_fixture.lua", "t", _ENV))()
+local UNSET = fixture.UNSET
+local REMEDIES = fixture.REMEDIES
+local WAIT_MS = fixture.WAIT_MS
+local PRELUDE = fixture.PRELUDE
+local assert_refused = fixture.assert_refused
+local run = fixture.run
 
-local PRELUDE = [[
-  local phub, meters = require "phub", require "spec.support.meters"
-  local function told(result, err) return result or ("%s %s: %s"):format(err.code, err.key, err.reason or err) end
-]]
+local IN_MEMORY = '{ hub_id = "h", storage = false }'
 
 local function eval(node, chunk, ...) return node:eval_within(WAIT_MS, PRELUDE .. chunk, ...) end
 
 local function add(node, kind, id)
   return eval(node, 'local kind, id = ... return told(phub.call("h", meters[kind](id), 1))', kind, id)
-end
-
-local function assert_refused(text) assert.matches("^invalid_config storage: .*" .. REMEDIES, tostring(text)) end
-
---- What a program prints, and its log. `start_node()` makes it a node.
-local function run(code, env, join)
-  local start = ("local function start_node() return phub.node.start { name = %q, join = { %s } } end\n")
-    :format(gateway.name() .. "@127.0.0.1", join and ("%q"):format(join) or "")
-  local process = os_process.lua(PRELUDE .. start .. code, { env = env or UNSET })
-  assert.same({ code = 0 }, process:wait(WAIT_MS), process.errors)
-  return process.out, process.errors
 end
 
 describe("a hub on a node, with neither a storage nor storage = false,", function()
@@ -93,7 +83,7 @@ describe("a hub on a node, with neither a storage nor storage = false,", functio
     local node = c:add { hub = '{ hub_id = "h" }', node = ('{ status = "127.0.0.1:%d" }'):format(port) }
     local function await_probe(status)
       return eventually(function()
-        local got, text = gateway.at(port):get "/ready"
+        local got, text = http_client.at(port):get "/ready"
         return got == status and text, text
       end, WAIT_MS)
     end
@@ -127,20 +117,7 @@ describe("a hub on a node, with neither a storage nor storage = false,", functio
 end)
 
 describe("a program", function()
-  after_each(gateway.finish)
-
-  local BOTH = [[
-    local Counter = phub.actor("counter", { state = { n = 0 } })
-    function Counter:add() self.n = self.n + 1 return self.n end
-    local hub = assert(phub.start_link { hub_id = "h", storage = storage, child_specs = { meters.durable "static" } })
-    phub.actor.start { storage = storage }
-    print(hub:call("static", 1), hub:call(meters.durable "a", 1), hub:call(meters.saving "b", 1), Counter "a":add()) ]]
-
-  it("saves in memory with storage = false, with PHUB_IN_MEMORY=1, and if it is no node", function()
-    assert.equal("1\t1\t1\t1\n", (run("assert(start_node()) local storage = false " .. BOTH)))
-    assert.equal("1\t1\t1\t1\n", (run("assert(start_node()) " .. BOTH, { PHUB_IN_MEMORY = "1" })))
-    assert.equal("1\t1\t1\t1\n", (run(BOTH)))
-  end)
+  after_each(commands.finish)
 
   it("keeps its storage under PHUB_IN_MEMORY=1", function()
     local code = ([[
@@ -159,43 +136,6 @@ describe("a program", function()
           local spec = require "spec.support.meters".durable "a"
           return assert(require "phub".start_link { hub_id = "h" }):call(spec, 1)
         end)) ]]):format(real))))
-    end
-  end)
-
-  it("cannot start actors on a node without a storage, unless it only observes", function()
-    local code = [[
-      assert(start_node())
-      print(select(2, pcall(phub.actor.start)))
-      phub.actor.start { runs_children = false } ]]
-    assert.matches("actor.start: .*" .. REMEDIES, (run(code)))
-    assert.matches("actor.start: .*" .. REMEDIES, (run(code, { PHUB_IN_MEMORY = "0" })))
-  end)
-
-  it("cannot become a node after it has begun to save in memory", function()
-    for _, first in ipairs {
-      "phub.actor.start()",
-      'assert(phub.start_link { hub_id = "h", child_specs = { meters.durable "a" } })',
-      'assert(phub.start_link { hub_id = "h" }):call(meters.saving "a", 1)',
-    } do
-      assert_refused(run(first .. " print(told(start_node()))"))
-    end
-    assert_refused(run [[
-      local hub = assert(phub.start_link { hub_id = "h" })
-      assert(start_node())
-      print(told(hub:call(meters.durable "a", 1))) ]])
-  end)
-
-  it("needs cluster_size for actors with join and a directory, in either order", function()
-    local other = "127.0.0.1:" .. free_ports(1)[1]
-    local function try(code, options) return (run(code:format(options:format(folders.new())), UNSET, other)) end
-    local node_first = "assert(start_node()) print(pcall(phub.actor.start, %s))"
-    local actors_first = "phub.actor.start(%s) print(start_node())"
-    for _, code in ipairs { node_first, actors_first } do
-      assert.matches("cluster_size = 3", try(code, "{ storage = %q }"))
-      assert.matches("cluster_size = 3", try(code, "{ storage = { path = %q } }"))
-      assert.matches("^true", try(code, "{ storage = %q, cluster_size = 1 }"))
-      assert.matches("^true", try(code, "{ storage = %q, founding_size = 3 }"))
-      assert.matches("^true", try(code, "{ storage = false }"))
     end
   end)
 end)

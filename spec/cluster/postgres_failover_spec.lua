@@ -4,7 +4,7 @@
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
-local gateway = require "spec.support.gateway"
+local commands = require "spec.support.commands"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
@@ -64,7 +64,7 @@ describe("a hub on PostgreSQL with a standby", function()
   --- Returns the exit code, and all output.
   local function phub(node, ...)
     local within = { "env", "PHUB_COOKIE=" .. cluster.cookie, "PHUB_NODE=" .. node.address }
-    local process = gateway.phub({ ... }, { within = within })
+    local process = commands.phub({ ... }, { within = within })
     process:close_stdin()
     return process:wait(WAIT_MS).code, process.out .. process.errors
   end

@@ -284,21 +284,6 @@ describe("PostgreSQL as a storage", function()
     assert.matches("no such child", command(1, "state", "get", "s3"))
   end)
 
-  it("shows a deleted actor that stays for its keys as nil in phub.states, and not in phub.fields", function()
-    local url, name = new_database()
-    c:add():eval_within(60000, [[
-      local Cart = phub.actor("cart", {})
-      function Cart:add() self.items = 1 end
-      function Cart:close() phub.actor.delete() end
-      phub.actor.start { storage = ... }
-      assert(Cart("ann"):add())
-      assert(Cart("bob"):add())
-      assert(Cart("bob", { key = "close" }):close()) ]], url)
-    local states = server:sql("select id, state from phub.states order by id", name)
-    assert.equal('cart:ann|{"items": 1}\ncart:bob|{"$lua": "nil"}', states)
-    assert.equal("cart:ann", server:sql("select encode(id, 'escape') from phub.fields", name))
-  end)
-
   it(("starts with %d sleepers without reading their rows, in the memory of an empty hub"):format(SLEEPERS), function()
     local url, name = new_database()
     local function rows_read()
@@ -368,7 +353,6 @@ describe("PostgreSQL as a storage", function()
   local function check_sample(url, counter, keeper, more_ids)
     local node = c:add()
     local static = { id = "stopped", start = { "spec.support.counter", "start" }, durable = true }
-    node:eval [[ package.loaded["spec.support.storage-once"] = require "spec.samples.storage-once" ]] -- as it is stored
     assert.equal("ok", node:eval(START, { storage = url, child_specs = { static } }))
     assert.equal(counter, node:eval [[ return hub:call("counter", "add") ]])
     assert.equal(keeper, node:eval [[ return hub:call("keeper", "add") ]])
@@ -397,23 +381,6 @@ describe("PostgreSQL as a storage", function()
     assert.equal("0", server:sql("select count(*) from pg_attribute where attgenerated <> ''", name))
   end)
 
-  it("of format 2 opens, whole", function()
-    local url, name = new_database()
-    server:sql(folders.read(SAMPLE:format(2)), name)
-    check_sample(url, 6, 5)
-    assert.same({ 7, 8 }, { c[1]:eval [[
-      return hub:call("once", { "add", 7 }, { key = "sample" }), hub:call("once", { "add", 1 }) ]] })
-    assert.equal('{"text": "sample"}|t', server:sql([[
-      select fields, fields = state from phub.fields f join phub.states on id_bytes = f.id ]], name))
-  end)
-
-  it("of format 3 opens, whole", function()
-    local url, name = new_database()
-    server:sql(folders.read(SAMPLE:format(3)), name)
-    check_sample(url, 6, 5, " wallet")
-    c[1]:eval_within(60000, [[ for i = 1, 40 do assert(hub:call("wallet", 1, { key = "deposit " .. i }) == i) end ]])
-  end)
-
   it("of format 2 takes format 3 once no node of 0.3.0 runs, and then opens no session for one", function()
     local url, name = new_database()
     local function open_as_0_3(id)
@@ -438,39 +405,6 @@ describe("PostgreSQL as a storage", function()
     assert.equal(2, node:eval(ADD, "c"))
   end)
 
-  it("of format 2 serves a user who does not own it, once its owner has started", function()
-    local url, name = new_database()
-    local call = [[ return hub:call("once", { "add", (...) }, { key = select(2, ...), timeout = 60000 }) ]]
-    local as_tenant = url:gsub("phub@", "tenant@")
-    server:sql(folders.read(SAMPLE:format(2)) .. [[
-      delete from phub.session where hub = (select id from phub.hub where name = 'actors');
-      grant usage on schema phub to tenant;
-      grant select, insert, update, delete on all tables in schema phub to tenant ]], name)
-    assert.matches("does not own the functions", refusal_of(as_tenant))
-    assert.equal("2", server:sql("select * from phub.format", name))
-    boot(url)
-    local node = boot(as_tenant)
-    assert.same({ 8, 8 }, { node:eval(call, 1, "first"), (node:eval(call, 0, "unchanged")) })
-    assert.same({ 9, 8 }, { node:eval(call, 1, "second"), (node:eval(call, 0, "unchanged")) })
-  end)
-
-  it("does not write a state that has not changed, also in a schema that 0.3.0 has made", function()
-    local url, name = new_database()
-    local call = [[ return hub:call("once", { "add", (...) }, { key = select(2, ...), timeout = 60000 }) ]]
-    local function row_version() return server:sql("select ctid from phub.child where id = 'once'", name) end
-    server:sql(folders.read(SAMPLE:format(2)), name)
-    assert.equal(8, boot(url):eval(call, 1, "first"))
-    local before = row_version()
-    assert.equal(8, c[1]:eval(call, 0, "second"))
-    assert.equal(before, row_version())
-    assert.equal(10, c[1]:eval(call, 2, "third"))
-    assert.not_equal(before, row_version())
-    assert.equal(10, c[1]:eval(call, 0, "fourth"))
-    c:leave()
-    local node = boot(url)
-    assert.same({ 8, 11 }, { node:eval(call, 0, "second"), (node:eval(call, 1, "fifth")) })
-  end)
-
   for format = 1, 2 do
     it(("imports a folder of format %d once, and leaves it unchanged"):format(format), function()
       local url, folder = new_database(), folders.copy("spec/samples/storage-" .. format)
@@ -481,13 +415,6 @@ describe("PostgreSQL as a storage", function()
       check_sample(url, 3 + format, 2 + format)
     end)
   end
-
-  it("imports a folder of format 3, with its keys", function()
-    local url = new_database()
-    assert.matches("^hub h is imported: 6 children", command(0, "import", folders.copy "spec/samples/storage-3", url))
-    check_sample(url, 6, 5, " wallet")
-    c[1]:eval_within(60000, [[ for i = 1, 40 do assert(hub:call("wallet", 1, { key = "deposit " .. i }) == i) end ]])
-  end)
 
   it("imports five nodes with a quorum from their folders, after some have left and the others crashed", function()
     local url, disks = new_database(), {}
@@ -508,25 +435,6 @@ describe("PostgreSQL as a storage", function()
     assert.matches("19 children, 19 saved states", command(0, "import", table.unpack(disks)))
     local node = boot(url)
     for i = 1, 19 do assert.equal(3, node:eval(ADD, "c" .. i)) end
-  end)
-
-  it("imports the fields of actors, and more records than one statement takes", function()
-    local folder, node = folders.new(), c:add()
-    local url, name = new_database()
-    node:eval_within(60000, [[
-      local actor, once = require "phub.actor", require "spec.support.once"
-      local Note = actor("note", {})
-      function Note:put(text) self.text = text end
-      function once.code.fill() return ("x"):rep(50000) end
-      local hub = actor.start { storage = ..., cluster_size = 1 }
-      assert(Note("first"):put "sample")
-      for i = 1, 50 do assert(hub:call(once.spec "large", { "fill" }, { key = "k" .. i, timeout = 60000 })) end
-      ]], folder)
-    node:stop()
-    command(0, "import", folder, url)
-    assert.equal('{"text": "sample"}|50|0', server:sql([[
-      select fields, (select count(*) from phub.record where length(value) > 50000), (select max(owner) from phub.child)
-      from phub.fields ]], name))
   end)
 
   it("imports a cluster from the node that was stopped last, and from no other", function()

@@ -7,10 +7,10 @@ local browsers = require "spec.support.browser"
 local consoles = require "spec.support.console"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
-local gateway = require "spec.support.gateway"
+local commands = require "spec.support.commands"
 local size = require "spec.support.size"
 
-local MS = gateway.MS
+local MS = commands.MS
 local MARKUP = [[<img src=x onerror=alert(1)><i>&amp;'#?%41+]]
 local CROWD = size(3000, 100000)
 local PICTURES = os.getenv "PHUB_SPEC_SCREENSHOTS"
@@ -19,7 +19,7 @@ describe("the console of a cluster without actors", function()
   local nodes, console, browser, page = {}, nil, nil, nil
 
   local function evaluate(code, node)
-    local shell = gateway.phub { "shell", "--at", node or nodes[1], "-e", code }
+    local shell = commands.phub { "shell", "--at", node or nodes[1], "-e", code }
     assert(shell:wait(10 * MS).code == 0, shell.errors)
     return shell.out
   end
@@ -49,9 +49,10 @@ describe("the console of a cluster without actors", function()
   end
 
   setup(function()
-    for i = 1, 2 do nodes[i] = gateway.name() .. "@127.0.0.1" end
+    for i = 1, 2 do nodes[i] = commands.name() .. "@127.0.0.1" end
     for i, name in ipairs(nodes) do
-      gateway.phub { "run", "spec/support/inspected_app.lua", "--shell", "--name", name, "--join", nodes[3 - i], "hall",
+      commands.phub { "run", "spec/support/inspected_app.lua", "--shell",
+        "--name", name, "--join", nodes[3 - i], "hall",
         "cellar", MARKUP }
     end
     eventually(function()
@@ -66,7 +67,7 @@ describe("the console of a cluster without actors", function()
 
   teardown(function()
     if browser then browser:stop() end
-    gateway.finish()
+    commands.finish()
   end)
 
   it("draws the nodes with their children, and shows a move, a restart and a problem as they happen", function()

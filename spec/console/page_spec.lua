@@ -8,6 +8,8 @@ local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 
+local NEWSLETTER = "spec/support/newsletter.lua"
+
 local MS = gateway.MS
 local MARKUP = [[<img src=x onerror=alert(1)><i>&amp;'#?%41+]]
 
@@ -46,7 +48,7 @@ describe("the console's page", function()
   setup(function()
     local static = folders.new()
     folders.write(static .. "/index.html", "<!doctype html><body>another origin")
-    node = gateway.serve(consoles.APP, { args = { "--static", static } })
+    node = gateway.serve(NEWSLETTER, { args = { "--static", static } })
     console = consoles.start(node.name, "--write")
     browser = browsers.start()
     page = browser:open(console.address)
@@ -220,7 +222,7 @@ describe("the console's page", function()
   end)
 
   it("leads from 300 suspended tasks to the bug's line and to an actor in three clicks", function()
-    local _, lines_before = folders.read(consoles.APP):match "^(.*)%-%- the bug":gsub("\n", "")
+    local _, lines_before = folders.read(NEWSLETTER):match "^(.*)%-%- the bug":gsub("\n", "")
     node:post("/list/news/greet", { count = 300 })
     eventually(function() return console:ask("suspended", { cause = "", offset = 0 }).total >= 300 end, MS)
     click "Overview"

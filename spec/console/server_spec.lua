@@ -6,6 +6,8 @@ local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local servers = require "spec.support.servers"
 
+local NEWSLETTER = "spec/support/newsletter.lua"
+
 local MS = gateway.MS
 local CALL = { id = "subscriber:ann", method = "award", args = '"gift", 5', key = "k" }
 
@@ -36,7 +38,7 @@ describe("phub console", function()
   local node, console
 
   setup(function()
-    node = gateway.serve(consoles.APP)
+    node = gateway.serve(NEWSLETTER)
     console = consoles.start(node.name)
   end)
   teardown(gateway.finish)
@@ -100,7 +102,7 @@ describe("a console", function()
   after_each(gateway.finish)
 
   it("opens and calls each listed actor, whatever the bytes of its name", function()
-    local node = gateway.serve(consoles.APP)
+    local node = gateway.serve(NEWSLETTER)
     local console = consoles.start(node.name, "--write")
     local names = { "caf\xe8", "caf\xe9", "caf\u{FFFD}", "caf\u{FFFD}{e9}", "caf\u{e9}" }
     for _, name in ipairs(names) do
@@ -121,12 +123,12 @@ describe("a console", function()
   it("reads a sleeping actor from PostgreSQL without waking it", function()
     local database = servers.postgres()
     finally(function() database:stop() end)
-    local node = gateway.serve(consoles.APP, { storage = database.url }):await_ready()
+    local node = gateway.serve(NEWSLETTER, { storage = database.url }):await_ready()
     check_sleeper(node, consoles.start(node.name))
   end)
 
   it("goes on with another node after a crash, and repeats a call without a second effect", function()
-    local nodes = gateway.cluster(consoles.APP)
+    local nodes = gateway.cluster(NEWSLETTER)
     local console = consoles.start(nodes[1].name .. "," .. nodes[2].name, "--write")
     assert.is_table(console:ask("overview").counters[nodes[3].name].limits)
     assert.equal("5", console:ask("call", CALL))
@@ -137,7 +139,7 @@ describe("a console", function()
 
   it("of phub serve --dev can write, outlasts a reload, and stays out of the log and the metrics", function()
     local file = folders.new() .. "/app.lua"
-    folders.write(file, folders.read(consoles.APP))
+    folders.write(file, folders.read(NEWSLETTER))
     local node = gateway.serve(file, { args = { "--dev" } })
     local console = consoles.of(node.process)
     assert.equal("5", console:ask("call", CALL))

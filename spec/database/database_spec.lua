@@ -2,57 +2,22 @@
 local testing = require "phub.testing"
 local phub = require "phub"
 
-local URL = "postgresql:///test"
+local fixture = assert(loadfile("spec/database/database_fixture.lua", "t", _ENV))()
+local URL = fixture.URL
+local start_hub = fixture.start_hub
+local spec = fixture.spec
+local reason_of = fixture.reason_of
+local stop = fixture.stop
+local call = fixture.call
+local listed = fixture.listed
+local cluster_of = fixture.cluster_of
 
 -- ---- On the nodes ------------------------------------------------------------------------------
-
-local function start_hub(config)
-  local counter = require "spec.support.counter"
-  package.loaded.alarm = package.loaded.alarm or setmetatable({
-    start = function() return phub.gen_server.start_link(package.loaded.alarm, {}) end,
-    start_badly = function() return nil, "no" end,
-    handle_call = function(state, request)
-      if math.type(request) then return phub.gen_server.timer("alarm", request) end
-      return counter.handle_call(state, request)
-    end,
-    handle_info = function(state) state.rang = os.time() end,
-  }, { __index = counter })
-  config = config or {}
-  config.hub_id, config.storage = "h", config.storage == nil and URL or config.storage or nil
-  local hub, err = phub.start_link(config)
-  return hub ~= nil, err and err.code
-end
-
-local function spec(id, fields)
-  local child = { id = id, start = { "alarm", "start" }, durable = true }
-  for key, value in pairs(fields or {}) do child[key] = value end
-  return child
-end
-
-local function reason_of(future, err)
-  if not future then return err.code end
-  local result = future:await(math.huge)
-  return result.status == "ok" and "ok" or result.errors[1].reason
-end
 
 local function start(child, options)
   options = options or {}
   options.awaitable = true
   return reason_of(phub.start_child("h", child, options))
-end
-
-local function stop(id) return reason_of(phub.stop_child("h", id, { awaitable = true })) end
-
-local function call(child, request, timeout)
-  local reply, err = phub.call("h", child, request, timeout)
-  return err and err.code or reply
-end
-
-local function listed()
-  local ids = {}
-  for id in pairs(phub.process_list "h") do ids[#ids + 1] = id end
-  table.sort(ids)
-  return ids
 end
 
 local function pid_of(id) return tostring(phub.get_pid("h", id)) end
@@ -62,13 +27,6 @@ local function obstacle() return require "phub.hub.readiness".obstacle() end
 local function move_here(id) assert(phub.migrate_child("h", id, phub.node.self())) end
 
 -- ---- In the spec -------------------------------------------------------------------------------
-
-local function cluster_of(nodes, config)
-  local cluster = testing.cluster { nodes = nodes, timeout = 200000 }
-  for _, node in ipairs(cluster) do assert(node:run(start_hub, config)) end
-  cluster:settle()
-  return cluster
-end
 
 local function restart_all(cluster, how, config)
   for _, node in ipairs(cluster) do node[how](node) end
@@ -243,20 +201,6 @@ describe("a hub with a database", function()
     assert.is_true(cluster[1]:run(function() return phub.restart_child("h", changed) end))
     assert.equal(2, cluster[2]:run(call, "c", "add"))
   end)
-
-  for _, has_code in ipairs { true, false } do
-    it(("stops a sleeper with exactly_once %s its code"):format(has_code and "by waking" or "without"), function()
-      local cluster <close> = cluster_of(2)
-      cluster[1]:run(call, spec("c", { exactly_once = true, sleep_after = 1000 }), "add")
-      cluster:sleep(3000)
-      assert.same({}, cluster[1]:run(listed))
-      for _, node in ipairs(cluster) do
-        node:run(function() package.loaded.alarm = has_code and package.loaded.alarm or nil end)
-      end
-      assert.equal("ok", cluster[1]:run(stop, "c"))
-      assert.equal("no_child", cluster[2]:run(call, "c", "add"))
-    end)
-  end
 
   for _, name in ipairs { "cold_swap", "hot_swap" } do
     it("moves plain children with their states by " .. name, function()

@@ -1,49 +1,27 @@
 -- Whoever waits for other nodes is told for which, and what to do: by errors, the log and `phub status`, in the same words.
 local phub = require "phub"
-local testing = require "phub.testing"
-local books = require "spec.support.books"
 local folders = require "spec.support.folders"
 local operated = require "spec.support.operated"
 local simulated_command = require "spec.support.simulated_command"
 
 local SEED = require "spec.support.seed"
+
+local fixture = assert(loadfile("spec/durable/blockage_fixture.lua", "t", _ENV))()
+local on = fixture.on
+local start = fixture.start
+local assert_contains = fixture.assert_contains
+local open_at = fixture.open_at
+local words_of = fixture.words_of
+
 local BOOKS = 12
 local UNCONFIRMED = "timeout: the write is not confirmed, and may still take effect: "
 
-local on = books.on
-
-local function start(nodes, options, join)
-  return testing.cluster { nodes = nodes, seed = SEED, timeout = 200000, node = { join = join },
-    setup = { "spec.support.books", "start_hub", { options or {} } } }
-end
-
 local function name(i) return ("n%d@seed%d"):format(i, SEED) end
-
-local function assert_contains(part, text) assert.matches(part, text, 1, true) end
-
-local function open_at(node, id, kind)
-  assert(on(node, "order", id, kind, "first"))
-  on(node, "fetch", id)
-  node.cluster:settle()
-end
 
 local function error_of_call(node, id, kind)
   local orders, text = on(node, "order", id, kind or "durable", "late")
   assert.is_false(orders)
   return text
-end
-
--- Returns the words of the node's problem, which its log must have too.
-local function words_of(node, kind)
-  local _, list = operated.problems(node)
-  for _, problem in ipairs(list) do
-    if problem.kind == (kind or "missing_nodes") and table.concat(problem.nodes, " "):find(node.name, 1, true) then
-      local words = problem.text .. ". " .. problem.advice
-      assert_contains("hub h: " .. words, node.cluster:log())
-      return words
-    end
-  end
-  error "there is no such problem"
 end
 
 after_each(folders.remove)
@@ -92,21 +70,6 @@ describe("after a crash of one of two nodes", function()
     local function waiting(id) return select(2, phub.call("h", id, "late")).waiting end
     assert.is_nil(cluster[1]:run(waiting, "here"))
     assert.equal("state", cluster[1]:run(waiting, "there"))
-  end)
-
-  it("calls with a key, starts, stops, restarts and `phub why` get them", function()
-    crash()
-    local texts = cluster[1]:run(function()
-      local spec, awaitable = require "spec.support.books".spec("new", "durable"), { awaitable = true }
-      return {
-        key = tostring(select(2, phub.call("h", "there", "late", { key = "k" }))),
-        start = tostring(select(2, phub.start_result.format(phub.start_child("h", spec, awaitable):await()))),
-        restart = tostring(select(2, phub.restart_child("h", "there", { timeout = 1000 }))),
-        stop = phub.stop_child("h", "here", awaitable):await().errors[1].message or "no message",
-      }
-    end)
-    texts.why = select(2, simulated_command(cluster[1], { "why", "there" }))
-    for request, text in pairs(texts) do assert(text:find(words, 1, true), request .. ": " .. text) end
   end)
 
   it("the timeout of a plain child blames no node", function()

@@ -5,58 +5,24 @@ local tabs = require "spec.support.tabs"
 local testing = require "phub.testing"
 
 local SEED = require "spec.support.seed"
-local PLAIN, DURABLE = tabs.spec "t", tabs.spec("t", true)
 
-local function new_cluster(options)
-  local folder = folders.new_in_memory()
-  options = options or {}
-  local cluster = testing.cluster { nodes = options.nodes or 3, seed = options.seed, setup = function()
-    local strategy, number = phub.strategy, phub.node.self():match "%d+"
-    local observes = number == options.observer
-    assert(phub.start_link {
-      hub_id = "h",
-      runs_children = not observes,
-      storage = not observes and (options.has_database and "postgresql://db" or folder .. "/" .. number) or nil,
-      migration_strategy = options.hands_over and strategy.migration.hot_swap { handover = true } or nil,
-      redundancy_strategy = options.replicas and strategy.redundancy.replication { replication_factor = 2 },
-      child_specs = options.static and { PLAIN },
-      dsup_max_restarts = 1000,
-    })
-  end }
-  cluster:settle()
-  return cluster
-end
-
--- The reply, or the error as a text.
-local function call(target, request, timeout)
-  local reply, err = phub.call("h", target, request, timeout or 60000)
-  return reply or tostring(err)
-end
-
-local function fetch(id) assert(phub.migrate_child("h", id, phub.node.self())) end
+local fixture = assert(loadfile("spec/durable/conversion_fixture.lua", "t", _ENV))()
+local PLAIN = fixture.PLAIN
+local DURABLE = fixture.DURABLE
+local new_cluster = fixture.new_cluster
+local call = fixture.call
+local fetch = fixture.fetch
+local is_durable = fixture.is_durable
+local start_plain = fixture.start_plain
+local it_keeps_its_state = fixture.it_keeps_its_state
 
 local function crash(id) phub.process.kill(assert(phub.get_pid("h", id)), "kill") end
 
-local function is_durable(id) return phub.child_lookup("h", id).durable == true end
-
 local function pid_of(id) return tostring(phub.get_pid("h", id)) end
-
--- The child runs on the first node, and has the sum 5.
-local function start_plain(cluster, spec)
-  cluster[1]:run(call, spec or PLAIN, 0)
-  cluster[1]:run(fetch, "t")
-  assert.equal(5, cluster[1]:run(call, "t", 5))
-end
-
-local function restart_all(cluster)
-  for _, node in ipairs(cluster) do node:kill() end
-  for _, node in ipairs(cluster) do node:start() end
-end
 
 -- Each adds 2.
 local USES = {
   call = function() assert(phub.call("h", DURABLE, 2) == 7) end,
-  ["call with a key"] = function() assert(phub.call("h", DURABLE, 2, { key = "k" }) == 7) end,
   cast = function() assert(phub.cast("h", DURABLE, 2)) end,
   send = function() assert(phub.send("h", DURABLE, 2)) end,
   restart = function() assert(phub.restart_child("h", DURABLE) and phub.call("h", "t", 2)) end,
@@ -90,17 +56,7 @@ describe("a plain child that is asked for as durable", function()
   after_each(folders.remove)
 
   for name, use in pairs(USES) do
-    it("keeps its state through a crash of all nodes: " .. name, function()
-      for _, case in ipairs { { sender = 1 }, { sender = 2 }, { sender = 2, has_database = true } } do
-        local cluster <close> = new_cluster(case)
-        start_plain(cluster)
-        cluster[case.sender]:run(use)
-        assert.equal(7, cluster[case.sender]:run(call, "t", 0))
-        restart_all(cluster)
-        assert.equal(7, cluster[3]:run(call, "t", 0))
-        assert.is_true(cluster[3]:run(is_durable, "t"))
-      end
-    end)
+    it_keeps_its_state(name, use)
   end
 
   it("keeps its process, and saves its timers and subscriptions", function()
@@ -162,26 +118,6 @@ describe("a plain child that is asked for as durable", function()
       assert.equal(6, cluster[2]:run(call, "t", 0))
     end)
   end
-
-  it("gets the cast of an exactly_once sender, however late it converts", function()
-    local OBSTACLES = {
-      function() assert(phub.cast("h", "t", "pause")) end,
-      function() assert(phub.call("h", "t", "spoil")) end,
-    }
-    local sender = tabs.spec("sender", true)
-    sender.exactly_once = true
-    for _, obstacle in ipairs(OBSTACLES) do
-      local cluster <close> = new_cluster { has_database = true }
-      start_plain(cluster)
-      cluster[1]:run(obstacle)
-      assert.equal(0, cluster[2]:run(call, sender, { cast = DURABLE }))
-      cluster:sleep(tabs.PAUSE_MS)
-      cluster[1]:run(call, "t", "clean")
-      cluster:sleep(60000)
-      assert.is_true(cluster[1]:run(is_durable, "t"))
-      assert.equal(6, cluster[1]:run(call, "t", 0))
-    end
-  end)
 
   for option, reason in pairs { replicas = "^incompatible_strategies", static = "^invalid_child_spec.*child_specs" } do
     it("does not get the message if the hub's configuration keeps it plain: " .. option, function()

@@ -4,11 +4,11 @@ local core = require "phub.core"
 local phub = require "phub"
 local uv = require "luv"
 local folders = require "spec.support.folders"
-local gateway = require "spec.support.gateway"
+local commands = require "spec.support.commands"
 local inside = require "spec.support.inside"
 local servers = require "spec.support.servers"
 
-local MS = gateway.MS
+local MS = commands.MS
 local COUNTER = { id = "counter", start = { "spec.support.counter", "start" }, durable = true }
 
 describe("a pause for a backup", function()
@@ -49,14 +49,14 @@ describe("the backup of a hub without actors", function()
   after_each(function()
     if postgres then postgres:stop() end
     postgres = nil
-    gateway.finish()
+    commands.finish()
   end)
 
   local VERSIONED = 'child_specs_version = 1, child_specs = { spec("static", true), spec("stopped", false) }'
 
   -- Starts a node with the hub "h", runs `script`, and returns the node's name.
   local function run(storage, script, list)
-    local program, name = folders.new() .. "/main.lua", gateway.name() .. "@127.0.0.1"
+    local program, name = folders.new() .. "/main.lua", commands.name() .. "@127.0.0.1"
     folders.write(program, ([[
       local phub, core = require "phub", require "phub.core"
       local function spec(id, durable, more)
@@ -75,12 +75,12 @@ describe("the backup of a hub without actors", function()
         phub.process.sleep(600000)
       end)
     ]]):format(storage, list or VERSIONED, not list, script))
-    gateway.phub { "run", program, "--name", name }:expect("^ready", MS)
+    commands.phub { "run", program, "--name", name }:expect("^ready", MS)
     return name
   end
 
   local function command(node, ...)
-    local process = gateway.phub({ ... }, { env = { PHUB_NODE = node or false } })
+    local process = commands.phub({ ... }, { env = { PHUB_NODE = node or false } })
     return process:wait(MS).code, process.out .. process.errors
   end
 

@@ -1,7 +1,6 @@
 -- What the SQL functions cost, how they treat bad rows, and what the view phub.states shows.
 local core = require "phub.core"
 local database_session = require "spec.support.database_session"
-local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 local state_json = require "phub.command.state.json"
@@ -112,44 +111,6 @@ describe("the schema phub", function()
       a:write()
       assert.equal(left, server:sql "select (select count(*) from phub.record), count(*) from phub.child")
     end
-  end)
-
-  describe("that 0.7.0 has made", function()
-    local function load_bare(url)
-      local connection <close> = assert(core.database_connect(url))
-      connection:attach "h"
-      local session = database_session.open(connection)
-      local id = "child" .. session.id
-      session:start(id)
-      session:fill(id, 0)
-      return session:read { LOAD, id, m = 2 }
-    end
-
-    before_each(function()
-      server:sql "drop schema phub cascade"
-      server:sql(folders.read "spec/samples/stored-0.7.0/phub.sql")
-    end)
-
-    it("gets the read without timers, also while a dump holds its tables", function()
-      local _ <close> = server:hold "lock phub.format, phub.child, phub.record, phub.session in access share mode"
-      assert.same({ "spec", "state" }, load_bare(server.url))
-    end)
-
-    it("refuses a user who may not replace its functions, until the owner connects", function()
-      server:sql [[create role guest login; grant usage on schema phub to guest;
-        grant all on all tables in schema phub to guest; grant all on all sequences in schema phub to guest]]
-      local guest = server.url:gsub("//phub@", "//guest@")
-      assert.matches("start one node as their owner", tostring(select(2, core.database_connect(guest))))
-      assert(core.database_connect(server.url)):close()
-      assert.same({ "spec", "state" }, load_bare(guest))
-    end)
-
-    it("admits a connection that can only read, once its functions are replaced", function()
-      local settings = " target_session_attrs=any options='-c default_transaction_read_only=on'"
-      assert.matches("read%-only", tostring(select(2, core.database_connect(server.database .. settings))))
-      assert(core.database_connect(server.url)):close()
-      assert(core.database_connect(server.database .. settings)):close()
-    end)
   end)
 
   it("lets a claim take a row that 0.8.0 has left to a session that no longer exists", function()

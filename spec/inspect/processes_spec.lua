@@ -1,19 +1,15 @@
 -- `phub inspect`, `phub ps --processes`, process.list and gen_server.get_state, in simulated clusters.
-local json = require "dkjson"
 local phub = require "phub"
 local phub_command = require "spec.support.simulated_command"
-local testing = require "phub.testing"
 
-local ROOM = "spec.support.inspected"
-
-local function rooms(nodes)
-  return testing.cluster { nodes = nodes or 2, setup = function()
-    local quorum = phub.strategy.partition_tolerance.majority_quorum { initial_cluster_size = nodes or 2 }
-    assert(phub.start_link { hub_id = "rooms", partition_tolerance_strategy = quorum })
-  end }
-end
-
-local function open(node, ...) node:run(function(...) require(ROOM).open(...) end, ...) end
+local fixture = assert(loadfile("spec/inspect/processes_fixture.lua", "t", _ENV))()
+local ROOM = fixture.ROOM
+local rooms = fixture.rooms
+local open = fixture.open
+local says = fixture.says
+local decoded = fixture.decoded
+local has = fixture.has
+local it_follows_casts = fixture.it_follows_casts
 
 local function cast(node, id, ...) node:run(function(...) assert(phub.cast("rooms", id, { ... })) end, ...) end
 
@@ -21,18 +17,6 @@ local function cast(node, id, ...) node:run(function(...) assert(phub.cast("room
 local function inside(cluster, id, fn)
   for _, node in ipairs(cluster) do node:run(function() require(ROOM).given = fn end) end
   cluster[1]:run(function() assert(select(2, phub.call("rooms", id, { "run", "given" })) == nil) end)
-end
-
-local function says(node, ...)
-  local code, text = phub_command(node, { ... })
-  assert(code == 0, text)
-  return text
-end
-
-local function decoded(node, name, ...) return (assert(json.decode(says(node, name, "--json", ...)))) end
-
-local function has(text, ...)
-  for _, pattern in ipairs { ... } do assert.matches(pattern, text) end
 end
 
 describe("phub inspect", function()
@@ -195,72 +179,6 @@ describe("phub inspect", function()
     assert.matches("state = {\n  " .. table.concat(expected, "\n  "), says(cluster[1], "inspect", "hall"), 1, true)
   end)
 
-  it("does not count phub's own messages as a queue, and shows an actor's fields", function()
-    local cluster <close> = testing.cluster { nodes = 1, setup = function()
-      local Document = phub.actor("document", { state = { title = "draft" } })
-      function Document.submit() phub.actor.task "review" end
-      function Document.tasks.review() phub.process.sleep(3600000) end
-      assert(phub.actor.start {})
-    end }
-    cluster[1]:run(function() assert(select(2, phub.actor("document")("d"):submit()) == nil) end)
-    cluster:sleep(3000)
-    assert.same({ title = "draft" }, decoded(cluster[1], "inspect", "document:d")[1].state)
-    assert.same({ title = "draft" }, cluster[1]:run(function()
-      return phub.gen_server.get_state { hub = "actors", child = "document:d" }
-    end))
-    local task = says(cluster[1], "why", "document:d"):match "_task%.document:%x+"
-    assert.is_true(cluster[1]:run(function() return phub.process.info(phub.get_pid("actors", task)).mailbox > 0 end))
-    assert.not_matches("queued", says(cluster[1], "why", task))
-    has(says(cluster[1], "inspect", task), "no unread messages")
-    assert.same({}, decoded(cluster[1], "ps", "--queued"))
-  end)
-
-  it("shows each unread cast to an actor once", function()
-    local cluster <close> = testing.cluster { nodes = 1, setup = function()
-      local Clerk = phub.actor("clerk", {})
-      function Clerk.work() phub.process.sleep(3600000) end
-      assert(phub.actor.start {})
-    end }
-    local function send(count)
-      cluster[1]:run(function()
-        for i = 1, count do assert(phub.actor("clerk")("c", { cast = true }):work(i)) end
-      end)
-      cluster:sleep(1000)
-    end
-    send(1)
-    send(3)
-    local text = says(cluster[1], "inspect", "clerk:c")
-    has(text, "unread messages %(3%)", '1%. cast from a process of %S+: { "work", 1, n = 2 }')
-    assert.not_matches("spec", text:match "unread.*")
-    has(says(cluster[1], "why", "clerk:c"), "3 messages")
-    send(1500)
-    has(says(cluster[1], "inspect", "clerk:c", "--path", "messages[1503]"), '{ "work", 1500, n = 2 }')
-  end)
-
-  it("names the callback and the sender of a cast between actors, and of a replay", function()
-    local cluster <close> = testing.cluster { nodes = 1, setup = function()
-      local Clerk = phub.actor("clerk", {})
-      function Clerk.work() phub.process.sleep(3600000) end
-      function Clerk.delegate() Clerk("helper", { cast = true }):work() end
-      function Clerk.plan() phub.actor.after(1, "work") end
-      assert(phub.actor.start {})
-    end }
-    cluster[1]:run(function()
-      assert(phub.actor("clerk")("boss"):delegate())
-      assert(phub.actor("clerk")("planner"):plan())
-    end)
-    for _ = 1, 2 do
-      cluster:sleep(5000)
-      has(says(cluster[1], "inspect", "clerk:helper"), "is in handle_cast, from child clerk:boss\n")
-      has(says(cluster[1], "inspect", "clerk:planner"), "is in handle_info, from timer\n", "no unread messages")
-      cluster[1]:run(function()
-        for _, id in ipairs { "clerk:helper", "clerk:planner" } do
-          phub.process.kill(phub.get_pid("actors", id), "kill")
-        end
-      end)
-    end
-  end)
-
   it("does not count a timer that was cancelled after it was due", function()
     local cluster <close> = rooms(1)
     open(cluster[1], "hall")
@@ -396,27 +314,8 @@ describe("gen_server.get_state", function()
     assert.equal("noproc", select(2, phub.gen_server.get_state(pid)).code)
   end)
 
-  it("follows earlier casts to every kind of child, from every node and by each kind of destination", function()
-    local cluster <close> = rooms(3)
-    local kinds = { plain = {}, durable = { durable = true }, once = { durable = true, exactly_once = true },
-      sleeper = { durable = true, sleep_after = 1000 } }
-    for id, fields in pairs(kinds) do
-      open(cluster[1], id, fields)
-      for i, node in ipairs(cluster) do
-        cluster:sleep(4000)
-        assert.same({ { count = 2 * i - 1 }, { count = 2 * i } }, { node:run(function()
-          phub.cast("rooms", id, { "add", 1 })
-          local by_id = assert(phub.gen_server.get_state { hub = "rooms", child = id })
-          local pid = phub.get_pid("rooms", id)
-          phub.gen_server.cast(pid, { "add", 1 })
-          return by_id, assert(phub.gen_server.get_state(pid))
-        end) })
-      end
-    end
-    cluster[2]:run(function() assert(phub.gen_server.start(require(ROOM), nil, { name = "named" })) end)
-    assert.same({ count = 0 }, cluster[1]:run(function(node) return phub.gen_server.get_state { "named", node } end,
-      cluster[2].name))
-  end)
+  it_follows_casts("every kind of child",
+    { plain = {}, durable = { durable = true }, sleeper = { durable = true, sleep_after = 1000 } })
 
   it("returns the fields of objects, and runs no metamethod", function()
     local Account = { __index = error, __pairs = error, __len = error }

@@ -4,25 +4,26 @@ local json = require "dkjson"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
-local gateway = require "spec.support.gateway"
+local commands = require "spec.support.commands"
+local http_client = require "spec.support.http_client"
 local os_process = require "spec.support.os_process"
 
-local MS = gateway.MS
+local MS = commands.MS
 
 local function start_node(...)
-  local name, port = gateway.name() .. "@127.0.0.1", free_ports(1)[1]
-  local process = gateway.phub { "run", "spec/support/inspected_app.lua", "--name", name,
+  local name, port = commands.name() .. "@127.0.0.1", free_ports(1)[1]
+  local process = commands.phub { "run", "spec/support/inspected_app.lua", "--name", name,
     "--status", "127.0.0.1:" .. port, "hall", ... }
-  eventually(function() return gateway.phub { "why", "hall", "--at", name }:wait(MS).code == 0 end, MS)
-  return { name = name, process = process, status = gateway.at(port) }
+  eventually(function() return commands.phub { "why", "hall", "--at", name }:wait(MS).code == 0 end, MS)
+  return { name = name, process = process, status = http_client.at(port) }
 end
 
 describe("in a node with --shell,", function()
   local node
   setup(function() node = start_node "--shell" end)
-  teardown(gateway.finish)
+  teardown(commands.finish)
 
-  local function start(name, ...) return gateway.phub { name, "--at", node.name, ... } end
+  local function start(name, ...) return commands.phub { name, "--at", node.name, ... } end
 
   local function run(...)
     local process = start(...)
@@ -54,7 +55,7 @@ describe("in a node with --shell,", function()
 
   --- Runs `phub shell` with a redirection of the system's shell.
   local function redirect(redirection, ...)
-    local process = gateway.own(os_process.start("sh", { args = { "-c", 'exec "$@" ' .. redirection, "sh",
+    local process = commands.own(os_process.start("sh", { args = { "-c", 'exec "$@" ' .. redirection, "sh",
       os_process.interpreter(), "lua/bin/phub", "shell", "--at", node.name, ... } }))
     return process:wait(MS).code, process.out, process.errors
   end
@@ -118,7 +119,7 @@ describe("in a node with --shell,", function()
   end
 
   it("a terminal has line editing and a history, and Ctrl-C returns to the prompt", function()
-    local terminal = gateway.own(os_process.start("python3", { env = { TERM = "xterm", LC_ALL = "C" },
+    local terminal = commands.own(os_process.start("python3", { env = { TERM = "xterm", LC_ALL = "C" },
       args = { "spec/support/terminal.py", os_process.interpreter(), "lua/bin/phub", "shell", "--at", node.name } }))
     local function type_keys(keys, expected)
       terminal.errors = ""
@@ -166,11 +167,11 @@ describe("in a node with --shell,", function()
 end)
 
 describe("a node without --shell", function()
-  teardown(gateway.finish)
+  teardown(commands.finish)
 
   it("refuses a shell, and logs that", function()
     local node = start_node()
-    local shell = gateway.phub { "shell", "--at", node.name, "-e", "print(1)" }
+    local shell = commands.phub { "shell", "--at", node.name, "-e", "print(1)" }
     assert.same({ 1, "" }, { shell:wait(MS).code, shell.out })
     assert.matches("accepts no shell. Start it with the flag --shell", shell.errors, 1, true)
     node.process:expect_error("a shell is refused", MS)

@@ -8,6 +8,11 @@
 local counters = require "spec.instructions.counters"
 local operations = require "spec.instructions.operations"
 
+if package.searchpath("spec.app.instructions.operations", package.path) then
+  for name, counter in pairs((require "spec.app.instructions.counters")) do counters[name] = counter end
+  for _, operation in ipairs((require "spec.app.instructions.operations")) do table.insert(operations, operation) end
+end
+
 local BASELINE = "spec/instructions/baseline.txt"
 local TOLERANCE = 0.02
 

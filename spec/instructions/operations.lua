@@ -1,4 +1,4 @@
--- The operations whose instructions are counted. All but `http` run on simulated nodes, where nothing depends on real
+-- The operations whose instructions are counted. They run on simulated nodes, where nothing depends on real
 -- time, on the kernel's scheduler or on a random seed.
 local phub = require "phub"
 
@@ -7,7 +7,7 @@ local CALLERS, SUBSCRIBERS = 200, 1000
 
 ---@class instructions.operation
 ---@field name string
----@field counter? "request"|"http"  of counters.lua; without one, perform.lua uses `nodes`, `prepare` and `run`
+---@field counter? "request"|"http"  of spec/app/instructions/counters.lua; without one, perform.lua uses `nodes`, `prepare` and `run`
 ---@field tolerance? number
 ---@field nodes? integer
 ---@field count integer  how often it is done
@@ -83,14 +83,4 @@ return {
     prepare = function() return start_children(3 * CALLERS, true, true) end },
   { name = "start", nodes = 3, count = 2000, run = function(count) await_start(require(CHILD).specs(1, count)) end },
   { name = "topic_delivery", nodes = 1, count = 30 * SUBSCRIBERS, prepare = subscribe, run = publish },
-  { name = "cluster", counter = "request", count = 600 },
-  { name = "tables", counter = "request", count = 200 },
-  { name = "user", counter = "request", count = 600 },
-  { name = "socket", counter = "request", count = 600 },
-  { name = "order", counter = "request", count = 200 },
-  { name = "reader", counter = "request", count = 600 },
-  { name = "view", counter = "request", count = 600 },
-  { name = "page", counter = "request", count = 100 },
-  { name = "large_reply", counter = "request", count = 100 },
-  { name = "http", counter = "http", count = 600, tolerance = 0.05 },
 }

@@ -2,36 +2,8 @@
 -- node.before_stop, in OS processes.
 local os_process = require "spec.support.os_process"
 
-local PRELUDE = [[
-  local phub = require "phub"
-  local node, process = phub.node, phub.process
-  io.stdout:setvbuf "line"
-  local echo = { init = function() return {} end, handle_call = function(_, message) return message end }
-  package.loaded.echo = { start = function() return phub.gen_server.start_link(echo) end }
-  local function start_node(shutdown_timeout)
-    local name = ("before-stop-%d@127.0.0.1"):format(require "luv".os_getpid())
-    assert(node.start { name = name, shutdown_timeout = shutdown_timeout or math.huge })
-  end
-  local function start(shutdown_timeout)
-    start_node(shutdown_timeout)
-    assert(phub.start_link { hub_id = "h" })
-  end
-  local function flush(text)
-    process.sleep(20)
-    print((assert(phub.call("h", { id = text, start = { "echo", "start" } }, text))))
-  end
-]]
-
--- Sends SIGTERM to a program that prints "ready".
-local function run(code)
-  local p = os_process.lua(PRELUDE .. code)
-  if code:find "ready" then
-    p:expect "^ready"
-    p:signal "term"
-  end
-  local result = p:wait()
-  return p.out:gsub("ready\n", ""):gsub("\n", " "):match "^(.-) ?$", result.code, p.errors
-end
+local fixture = assert(loadfile("spec/node/before_stop_fixture.lua", "t", _ENV))()
+local run = fixture.run
 
 describe("node.before_stop", function()
   after_each(os_process.finish)
@@ -85,17 +57,6 @@ describe("node.before_stop", function()
     for _, text in ipairs { "on purpose", "odd", "killed" } do
       assert.matches("before_stop has failed: [^\n]*" .. text, errors)
     end
-  end)
-
-  it("runs them after the gateways have closed", function()
-    assert.equal("open closed", (run [[
-      start()
-      assert(phub.actor.start())
-      local gateway = assert(phub.gateway.start { listen = "127.0.0.1:0" })
-      local function look() print(phub.socket.connect(gateway.address:match "(.*):(%d+)") and "open" or "closed") end
-      node.before_stop(look)
-      phub.run(function() look() print "ready" process.sleep(math.huge) end)
-    ]]))
   end)
 
   it("runs none again at a later stop, but one that is new", function()

@@ -177,15 +177,6 @@ describe("input as people type it:", function()
       return p.out .. p.errors
     end
 
-    it("neither serves from a garbled storage path, nor restores into one", function()
-      local folder = folders.new()
-      local app, place = folder .. "/app.lua", folder .. "/data "
-      folders.write(app, 'require "phub.actor"("a", { state = {} })')
-      assert.matches("ends with a blank", phub("serve", app, "--http", "127.0.0.1:0", "--storage", place))
-      assert.matches("ends with a blank", phub("restore", "spec/samples/stored-0.6.0/archive", "--storage", place))
-      assert.same({ "app.lua" }, folders.names(folder))
-    end)
-
     it("runs a program whose file name is no node name", function()
       local folder = folders.new()
       for file, name in pairs { ["my house"] = "my_house", ["k\u{FC}che"] = "k_che", ["a@b@c"] = "a_b_c" } do

@@ -1,13 +1,14 @@
--- Consoles for specs. `gateway.finish` ends them.
-local gateway = require "spec.support.gateway"
+-- Consoles for specs. `commands.finish` ends them.
+local commands = require "spec.support.commands"
+local http_client = require "spec.support.http_client"
 
-local console = { APP = "spec/support/newsletter.lua" }
+local console = {}
 
 --- An HTTP client of the console whose address the process prints next. `address` has the token.
 function console.of(process)
-  local address = process:expect("^Console.-: (http://%S+)$", gateway.MS):match "http://%S+"
+  local address = process:expect("^Console.-: (http://%S+)$", commands.MS):match "http://%S+"
   local port, token = address:match ":(%d+)/#token=(%x+)$"
-  local client = gateway.at(tonumber(port), token)
+  local client = http_client.at(tonumber(port), token)
   client.address = address
   client.process = process
 
@@ -21,6 +22,6 @@ function console.of(process)
 end
 
 --- Runs `phub console --at AT ...`.
-function console.start(at, ...) return console.of(gateway.phub { "console", "--at", at, ... }) end
+function console.start(at, ...) return console.of(commands.phub { "console", "--at", at, ... }) end
 
 return console

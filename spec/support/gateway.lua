@@ -1,4 +1,4 @@
--- Gateways for specs, as real OS processes, and a plain HTTP client.
+-- Gateways for specs, as real OS processes.
 --
 --   local node = gateway.serve("app.lua", { secret = gateway.SECRET, args = { "--static", folder } })
 --   local status, value = node:post("/wallet/ann/deposit", { amount = 5 }, gateway.as "ann")
@@ -6,17 +6,18 @@
 local dkjson = require "dkjson"
 local hmac = require "openssl.hmac"
 local mime = require "mime"
-local socket = require "socket"
-local uv = require "luv"
+local commands = require "spec.support.commands"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
+local http_client = require "spec.support.http_client"
 local os_process = require "spec.support.os_process"
-local name_number = require "spec.support.name_number"
 
 local gateway = { SECRET = "the-secret-of-the-gateway-in-these-specs", MS = 60000, APP = "spec/support/served.lua" }
 
-local processes, sockets, count = {}, {}, 0
+gateway.name = commands.name
+gateway.own = commands.own
+gateway.phub = commands.phub
 
 -- ---- tokens, made without phub's code ------------------------------------------------------------
 
@@ -39,87 +40,13 @@ function gateway.as(sub, key, seconds)
   return { Authorization = "Bearer " .. token, ["Idempotency-Key"] = key }
 end
 
--- ---- connections ---------------------------------------------------------------------------------
-
-local Connection = {}
-Connection.__index = Connection
-
-function Connection:close() self.socket:close() end
-Connection.__close = Connection.close
-
-function Connection:write(bytes)
-  self.socket:send(bytes)
-  return self
-end
-
---- Sends a request. The sender is a backend, unless `headers` says otherwise; false leaves a header out.
-function Connection:send(method, path, body, headers)
-  body = type(body) == "table" and dkjson.encode(setmetatable(body, { __jsontype = "object" })) or body or ""
-  local all = { Host = "localhost", ["Content-Length"] = #body }
-  all.Authorization = self.secret and "Bearer " .. self.secret
-  for name, value in pairs(headers or {}) do all[name] = value or nil end
-  local lines = { ("%s %s HTTP/1.1"):format(method, path) }
-  for name, value in pairs(all) do lines[#lines + 1] = name .. ": " .. value end
-  return self:write(table.concat(lines, "\r\n") .. "\r\n\r\n" .. body)
-end
-
---- The next line, or nil at the end.
-function Connection:line()
-  uv.run "nowait" -- reads the nodes' output
-  local line, err = self.socket:receive "*l"
-  assert(err ~= "timeout", "the gateway is silent")
-  return line
-end
-
---- The status, the body (decoded if it is JSON) and the headers; nil if the connection is closed.
-function Connection:response()
-  local first, headers = self:line(), {}
-  if not first then return nil end
-  for line in self.line, self do
-    if line == "" then break end
-    headers[line:match "^[^:]*":lower()] = line:match ": (.*)"
-  end
-  local is_chunked = headers["transfer-encoding"] ~= nil -- a short response of a proxy, in one chunk
-  local size = is_chunked and tonumber(self:line(), 16) or tonumber(headers["content-length"]) or 0
-  local body = size > 0 and self.socket:receive(size) or ""
-  if headers["content-type"] == "application/json" then body = dkjson.decode(body) end
-  return tonumber(first:match " (%d+)"), body, headers
-end
-
---- The next event of a stream, or nil at the end.
-function Connection:event()
-  for line in self.line, self do
-    if line:find "^data: " then return (dkjson.decode(line:sub(7))) end
-  end
-end
-
-function Connection:has_input() return socket.select({ self.socket }, nil, 0)[1] ~= nil end
-
 -- ---- nodes ---------------------------------------------------------------------------------------
 
-local Node = {}
+local Node = setmetatable({}, http_client.Client)
 Node.__index = Node
 
---- A client for the server at this port of 127.0.0.1.
-function gateway.at(port, secret)
-  return setmetatable({ port = port, secret = secret, url = "http://127.0.0.1:" .. port }, Node)
-end
-
-function Node:connect()
-  local client = assert(socket.connect("127.0.0.1", self.port))
-  client:settimeout(gateway.MS / 1000)
-  sockets[#sockets + 1] = client
-  return setmetatable({ socket = client, secret = self.secret }, Connection)
-end
-
-function Node:request(...)
-  local connection <close> = self:connect()
-  return connection:send(...):response()
-end
-
-function Node:post(path, body, headers) return self:request("POST", path, body, headers) end
-
-function Node:get(path, headers) return self:request("GET", path, nil, headers) end
+--- A client for the gateway at this port of 127.0.0.1.
+function gateway.at(port, secret) return setmetatable(http_client.at(port, secret), Node) end
 
 --- An open stream.
 function Node:watch(query, headers)
@@ -154,29 +81,6 @@ function Node:start()
   self.process = gateway.phub(self.args, { env = env, within = self.within }, self.tree)
   self.process:expect("^Serving", gateway.MS)
   return self
-end
-
---- `gateway.finish` kills this process.
-function gateway.own(process)
-  processes[#processes + 1] = process
-  return process
-end
-
---- Runs the command of this tree, or that of the built `tree` of another release.
-function gateway.phub(args, options, tree)
-  options = options or {}
-  options.args = args
-  if tree then
-    options.env.LUA_PATH = ("%s/lua/?.lua;%s/lua/?/init.lua;;"):format(tree, tree)
-    options.env.LUA_CPATH = tree .. "/build/release/?.so;;"
-  end
-  return gateway.own(os_process.script((tree or uv.cwd()) .. "/lua/bin/phub", options))
-end
-
---- A name that no other node of this host has.
-function gateway.name()
-  count = count + 1
-  return ("gateway%d_%d_"):format(name_number, count)
 end
 
 ---@param options { secret?: string, args?: string[], within?: string[], tree?: string }
@@ -245,11 +149,8 @@ function gateway.javascript(...)
 end
 
 function gateway.finish()
-  for _, client in ipairs(sockets) do client:close() end
-  for _, process in ipairs(processes) do process:kill() end
-  processes, sockets = {}, {}
-  os_process.finish()
-  folders.remove()
+  http_client.finish()
+  commands.finish()
 end
 
 return gateway

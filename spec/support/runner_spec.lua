@@ -154,10 +154,12 @@ describe("the test runner", function()
   end)
 
   it("divides the files of ASan into those that exercise C on real nodes, and the rest", function()
-    local native = "core/base/test/test_buf.c spec/gateway/calls_spec.lua spec/cluster/postgres_spec.lua"
-    local rest = "spec/once/keys_spec.lua spec/manual/doc_spec.lua"
+    local native = "core/base/test/test_buf.c spec/app/gateway/calls_spec.lua spec/cluster/postgres_spec.lua"
+    local rest = "spec/app/once/keys_spec.lua spec/manual/doc_spec.lua"
+    os_process.sh(("cd %s && for f in %s %s; do install -D /dev/null $f; done"):format(dir, native, rest))
     for part, files in pairs { native = native, rest = rest } do
-      local _, out = os_process.sh((".ci/select %s %s %s | xargs"):format(part, native, rest))
+      local command = 'select=$PWD/.ci/select; cd %s && "$select" %s %s %s | xargs'
+      local _, out = os_process.sh(command:format(dir, part, native, rest))
       assert.equal(files .. "\n", out)
     end
   end)

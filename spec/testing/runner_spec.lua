@@ -2,31 +2,8 @@
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
-local FILES = {
-  ["tickets.lua"] = [[
-    local tickets, last = {}, 0
-    function tickets.take() last = last + 1 return last end
-    return tickets]],
-  ["lockers.lua"] = [[
-    local Locker = require "phub.actor"("locker", { state = { parcels = 0 } })
-    function Locker:put() self.parcels = self.parcels + 1 return self.parcels end
-    return Locker]],
-  ["depot.lua"] = [[
-    local Shelf = require "phub.actor"("shelf", {})
-    function Shelf:size() return 3 end
-    return { Shelf = Shelf, label = function(name) return "shelf " .. name end }]],
-}
-
--- Runs a program in a folder with these files. Returns what it prints.
-local function run(text, env)
-  local folder = folders.new()
-  for name, source in pairs(FILES) do folders.write(folder .. "/" .. name, source) end
-  folders.write(folder .. "/test.lua", ("package.path = %q .. package.path "):format(folder .. "/?.lua;") .. text)
-  local program = os_process.script(folder .. "/test.lua", { env = env })
-  local result = program:wait(120000)
-  assert.same({ code = 0 }, result, program.out .. program.errors)
-  return (program.out:gsub("[^%s]*/test%.lua", "test.lua"))
-end
+local fixture = assert(loadfile("spec/testing/runner_fixture.lua", "t", _ENV))()
+local run = fixture.run
 
 after_each(os_process.finish)
 after_each(folders.remove)
@@ -45,45 +22,10 @@ describe("a test", function()
       end]])
   end)
 
-  it("requires the file of its actors, also afresh", function()
-    assert.equal("1 1 ", run [[
-      local testing = require "phub.testing"
-      for _ = 1, 2 do
-        package.loaded.lockers = nil
-        local Locker, file = require "lockers"
-        local cluster <close> = testing.cluster { nodes = 1, actors = file }
-        io.write(cluster[1]:run(function() return (Locker("north"):put()) end), " ")
-      end]])
-  end)
-
-  it("uses other parts of the file of its actors, also in setup", function()
-    assert.equal("shelf a 3shelf a 3", run [[
-      local depot, file = require "depot"
-      for _, setup in ipairs { function() end, function() depot.label "b" end } do
-        local cluster <close> = require "phub.testing".cluster { nodes = 1, actors = file, setup = setup }
-        io.write(cluster[1]:run(function() return depot.label "a" .. " " .. depot.Shelf("a"):size() end))
-      end]])
-  end)
-
   it("gets errors with their text if it loads only phub.testing", function()
     assert.equal("not_alive: no such hub: tower\n", run [[
       local cluster <close> = require "phub.testing".cluster { nodes = 1 }
       print((cluster[1]:run(function() return select(2, require "phub".call("tower", "bell", 1)) end)))]])
-  end)
-
-  it("keeps no earlier copy of phub when package.loaded is restored", function()
-    assert.equal("0\n", run [[
-      local copies, before = setmetatable({}, { __mode = "k" }), {}
-      for name, module in next, package.loaded do before[name] = module end
-      for i = 1, 6 do
-        require "phub.actor"
-        if i <= 3 then copies[package.loaded["phub.app.once"] ] = true end
-        for name in next, package.loaded do package.loaded[name] = before[name] end
-      end
-      for _ = 1, 4 do collectgarbage() end
-      local count = 0
-      for _ in next, copies do count = count + 1 end
-      print(count)]])
   end)
 
   it("gives its paths to real nodes although a versioned variable is set", function()
@@ -121,14 +63,6 @@ describe("an error of a cluster", function()
     end) })
   end)
 
-  it("is raised at the test's line if the node has run none of its lines", function()
-    local err, line = failure_of(function()
-      testing.cluster { nodes = 1, actors = "no_such_file.lua" }
-    end)
-    assert.matches("^cannot open no_such_file.lua", err)
-    assert.equal(1, line)
-  end)
-
   it("names the test's line and the cause", function()
     local cluster <close> = testing.cluster { nodes = 1 }
     for cause, slip in pairs {
@@ -137,7 +71,6 @@ describe("an error of a cluster", function()
       ["call stop with a colon"] = function() cluster.database.stop() end,
       ["faults.*crash"] = function() cluster:faults { kinds = { "crash" } } end,
       ["cannot start: .*cokie"] = function() testing.cluster { nodes = 1, node = { cokie = "a" } } end,
-      ["call actors inside node:run"] = function() require "phub.actor"("absent")("ann") end,
     } do
       local line = debug.getinfo(slip, "S").linedefined
       assert.matches(("runner_spec.lua:%d: .*%s"):format(line, cause), select(2, pcall(slip)))

@@ -1,0 +1,20 @@
+-- The modules of the application layer name the Lua that they need.
+-- extra: needs Lua 5.1
+-- skip: address thread valgrind (runs only Lua 5.1)
+local os_process = require "spec.support.os_process"
+
+local function it_is_told(module)
+  it("is told by " .. module .. " which Lua it needs", function()
+    local result, _, errors = os_process.sh("lua5.1 -l " .. module .. " -e ''", nil, {
+      env = { LD_PRELOAD = false, LUA_PATH = "lua/?.lua;lua/?/init.lua" },
+    })
+    assert.same({ code = 1 }, result)
+    assert.matches("phub needs Lua 5.4 or 5.5, and this is Lua 5.1: run lua5.4", errors, 1, true)
+  end)
+end
+
+describe("Lua 5.1", function()
+  for module in ("phub.actor phub.crypto phub.gateway phub.http phub.sql"):gmatch "%S+" do
+    it_is_told(module)
+  end
+end)
