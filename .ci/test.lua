@@ -62,7 +62,7 @@ local function environment(logdir, source, is_spec, mark)
   end
   add("PHUB_FIRST_SEED", SEED) -- for every testing.seeds
   -- Most tests do without a storage and a secret on purpose. The manual and the examples have to run as for a user.
-  local is_chosen = source:find "^spec/manual/" and "" or "1"
+  local is_chosen = source:gsub("^spec/app/", "spec/"):find "^spec/manual/" and "" or "1"
   add("PHUB_IN_MEMORY", is_chosen)
   add("PHUB_GATEWAY_TRUST_LOCAL", is_chosen)
   -- Nodes find each other by name in this folder, and the command phub dials all that it finds there.

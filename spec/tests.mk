@@ -282,9 +282,10 @@ shapes: $(B)/shapes
 
 # Nodes of the last release, built from the history, and of this tree replace one another under load.
 RELEASED := $(shell sed -n 's/.define PH_RELEASED "\(.*\)"/\1/p' core/wire/proto.h)
-# Each script of spec/upgrade gets that tree as its argument. ONLY: some of the scripts, by name. JOBS of them run at a
-# time, each with its own folder of node names.
-UPGRADES := $(sort $(basename $(notdir $(wildcard spec/upgrade/*.lua))))
+# Each script of a folder `upgrade` gets that tree as its argument. ONLY: some of the scripts, by name. JOBS of them run
+# at a time, each with its own folder of node names.
+UPGRADE_SCRIPTS := $(wildcard spec/upgrade/*.lua spec/app/upgrade/*.lua)
+UPGRADES := $(sort $(basename $(notdir $(UPGRADE_SCRIPTS))))
 .PHONY: mixed previous $(UPGRADES:%=run-upgrade/%)
 previous: build/released/$(RELEASED)/build/release/phub/core.so
 mixed: all previous
@@ -293,7 +294,7 @@ mixed: all previous
 	  $(addprefix run-upgrade/,$(or $(ONLY),$(UPGRADES)))
 $(UPGRADES:%=run-upgrade/%): run-upgrade/%:
 	@export XDG_RUNTIME_DIR="$$(mktemp -d)"; trap 'rm -rf "$$XDG_RUNTIME_DIR"' EXIT; \
-	  $(IN_TREE) $(LUA) spec/upgrade/$*.lua build/released/$(RELEASED) </dev/null
+	  $(IN_TREE) $(LUA) $(filter %/$*.lua,$(UPGRADE_SCRIPTS)) build/released/$(RELEASED) </dev/null
 build/released/%/build/release/phub/core.so:
 	@mkdir -p build/released/$*
 	@git archive $* | tar -x -C build/released/$*
@@ -342,13 +343,13 @@ otp: all
 	@echo "seeds from $(SEED)"
 	@$(IN_TREE) $(LUA) spec/otp/comparison/run.lua $(SEED) $(SEEDS)
 
-# Generated lives of an application, on simulated nodes (spec/year).
+# Generated lives of an application, on simulated nodes (spec/app/year).
 .PHONY: year year-breakages
 year: all
 	@$(IN_TREE) $(foreach v,SEED SEEDS,$(if $(filter command line,$(origin $(v))),PHUB_SPEC_$(v)='$($(v))')) \
-	  $(LUA) spec/year/main.lua
+	  $(LUA) spec/app/year/main.lua
 year-breakages: all
-	@$(IN_TREE) $(LUA) spec/year/breakages/main.lua
+	@$(IN_TREE) $(LUA) spec/app/year/breakages/main.lua
 
 # Generated programs over the API of processes and hubs, and graceful moves, on simulated nodes
 # (spec/plain, spec/moves).

@@ -35,11 +35,17 @@ function Bench.pin(_, c, cores)
   end
 end
 
---- Calls a function of spec.bench.work on a node: `b:on(node, "bulk.rates", 1000, 5)`.
+--- The full name of a module of spec/bench or spec/app/bench.
+local function module_name(name)
+  if package.searchpath("spec.bench." .. name, package.path) then return "spec.bench." .. name end
+  return "spec.app.bench." .. name
+end
+
+--- Calls a function of a folder `work` on a node: `b:on(node, "bulk.rates", 1000, 5)`.
 function Bench.on(_, node, work, ...)
   local module, name = work:match "^(%w+)%.([%w_]+)$"
   return node:eval_within(LIMIT_MS,
-    ("return require 'spec.bench.work.%s'.%s(...)"):format(module, name), ...)
+    ("return require %q.%s(...)"):format(module_name("work." .. module), name), ...)
 end
 
 --- Ends a cluster, and before it the children 1 to n.
@@ -57,7 +63,7 @@ function Bench:row(row) return self.report:row(row) end
 
 function Bench:check(...) return self.report:check(...) end
 
-local bench = {}
+local bench = { module_name = module_name }
 
 ---@param largest integer
 ---@param report table  of spec.bench.report

@@ -12,12 +12,12 @@ local report = require "spec.bench.report"
 
 local SECTIONS = {
   "start", "pauses", "single", "reads", "change", "move", "memory", "growth", "calls", "messages", "tls", "preempt",
-  "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
-  "gateway", "events", "live", "segments", "encryption",
-  "find", "websockets",
-  "actor", "steady", "keys", "served", "everyday", "rows", "tasks", "failover",
-  "observing", "tracing", "aged", "caches", "archive", "millions", "sizes", "latency", "casts",
+  "idle", "sockets", "outer", "offload", "topics", "durable", "sleep", "outages", "command", "segments",
+  "encryption",
 }
+if package.searchpath("spec.app.bench.sections", package.path) then
+  for _, name in ipairs((require "spec.app.bench.sections")) do table.insert(SECTIONS, name) end
+end
 local ROUNDS = 3 -- of each section, with AGAINST
 
 local largest = math.tointeger(tonumber(os.getenv "N" or 100000))
@@ -40,7 +40,7 @@ end
 
 -- Runs a section, and removes the processes and folders that a failure leaves behind. Returns the error, if any.
 local function attempt(b, name)
-  local ok, err = xpcall(require("spec.bench." .. name), debug.traceback, b)
+  local ok, err = xpcall(require(bench.module_name(name)), debug.traceback, b)
   local ended, left = pcall(os_process.finish)
   folders.remove()
   if not ok then return err end

@@ -1,5 +1,5 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
--- Backups of hubs without actors, and the pause that a backup needs. spec/actor/backup_spec.lua has the rest.
+-- Backups of hubs without actors, and the pause that a backup needs. spec/app/actor/backup_spec.lua has the rest.
 local core = require "phub.core"
 local phub = require "phub"
 local uv = require "luv"

@@ -1,7 +1,7 @@
 -- `make moves`: plays random histories of graceful moves, and judges them. See doc/dev/testing.md.
 local first_seed = require "spec.support.seed"
 local settings = require "spec.moves.settings"
-local workspace = require "spec.year.world.workspace"
+local workspace = require "spec.support.workspace"
 
 local CPU_SECONDS = os.getenv "LD_PRELOAD" and 600 or 120 -- for a seed, with and without a sanitizer
 local PLAYER = arg[0]:gsub("main%.lua$", "player.lua")

@@ -4,7 +4,7 @@ local Ledger = require "spec.plain.checks.ledger"
 local plans = require "spec.plain.plan"
 local report = require "spec.plain.report"
 local settings = require "spec.plain.settings"
-local workspace = require "spec.year.world.workspace"
+local workspace = require "spec.support.workspace"
 
 local BATCH = 5
 local CPU_SECONDS = os.getenv "LD_PRELOAD" and 1500 or 300 -- for a batch, with and without a sanitizer

@@ -82,7 +82,7 @@ describe("the generator of plain programs", function()
 
   it("replays a seed exactly, although it has been played after another", function()
     local function play(first)
-      local folder <close> = require "spec.year.world.workspace".new()
+      local folder <close> = require "spec.support.workspace".new()
       local player = os_process.script("spec/plain/player.lua", { args = { first, seed + 1, folder.path } })
       assert.same({ code = 0 }, player:wait(300000))
       local last_seed = assert(player.out:match ".*seed %S+ %S+ %d+\n(trace.*)")

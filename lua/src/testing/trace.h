@@ -1,5 +1,5 @@
 /* The trace of a simulated cluster: the events of all its nodes in one order, for phub's own tests
- * of invariants across nodes (spec/support/invariants.lua).
+ * of invariants across nodes (spec/app/support/invariants.lua).
  *
  * An event is a list: the node's number, a kind, and the fields of that kind. Tracing takes no
  * memory from the node and sends no message, and the events of a node outlive its crash.

@@ -82,7 +82,7 @@ describe("PostgreSQL as a storage", function()
   local function check_sample(url, counter, keeper, more_ids)
     local node = c:add()
     local static = { id = "stopped", start = { "spec.support.counter", "start" }, durable = true }
-    node:eval [[ package.loaded["spec.support.storage-once"] = require "spec.samples.storage-once" ]] -- as it is stored
+    node:eval [[ package.loaded["spec.support.storage-once"] = require "spec.app.samples.storage-once" ]] -- as it is stored
     assert.equal("ok", node:eval(START, { storage = url, child_specs = { static } }))
     assert.equal(counter, node:eval [[ return hub:call("counter", "add") ]])
     assert.equal(keeper, node:eval [[ return hub:call("keeper", "add") ]])

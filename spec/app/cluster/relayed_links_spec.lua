@@ -8,7 +8,7 @@ local function ask(node, name) return command(node, { name }) end
 
 describe("a relayed link", function()
   it("fails phub ready on three nodes until it is repaired, but not /ready", function()
-    local cluster <close> = testing.cluster { actors = "spec/support/carts.lua", node = NODE }
+    local cluster <close> = testing.cluster { actors = "spec/app/support/carts.lua", node = NODE }
     assert.equal(0, (ask(cluster[2], "ready")))
     cluster:cut({ 1 }, { 3 })
     cluster:sleep(5000)
@@ -22,7 +22,7 @@ describe("a relayed link", function()
   end)
 
   it("fails phub ready right after the restart of one of its ends", function()
-    local cluster <close> = testing.cluster { actors = "spec/support/carts.lua" }
+    local cluster <close> = testing.cluster { actors = "spec/app/support/carts.lua" }
     cluster[3]:stop()
     cluster:cut({ 1 }, { 3 })
     cluster[3]:start()

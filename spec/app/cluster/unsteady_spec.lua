@@ -16,7 +16,7 @@ local it_freezes = fixture.it_freezes
 local MEMBERS, DATABASE = "its connection to the other members", "postgresql://db/app"
 
 local function start_actors(storage, nodes)
-  local cluster = testing.cluster { nodes = nodes, actors = { "spec/support/carts.lua", storage = storage },
+  local cluster = testing.cluster { nodes = nodes, actors = { "spec/app/support/carts.lua", storage = storage },
     node = NODE }
   cluster[1]:run(function()
     for i = 1, CHILDREN do assert(require "phub.actor" "cart"(i):add()) end

@@ -1,6 +1,6 @@
 -- Tables from JSON libraries, in calls with keys and in tasks.
 local phub = require "phub"
-local deployed_task = require "spec.support.deployed_task"
+local deployed_task = require "spec.app.support.deployed_task"
 local testing = require "phub.testing"
 
 local function setup()

@@ -61,10 +61,10 @@ describe("a table in several places of a state", function()
   it("is one in the directory that 0.10.0 has written", function()
     local folder = folders.new()
     assert(require "phub.core".make_storage_directory(folder .. "/1"))
-    folders.write(folder .. "/1/hub.db", folders.read "spec/samples/shared-tables/hub.db")
+    folders.write(folder .. "/1/hub.db", folders.read "spec/app/samples/shared-tables/hub.db")
     local cluster <close> = testing.cluster { nodes = 1, seed = 1 }
     cluster[1]:run(function()
-      local sample = dofile "spec/samples/shared-tables/init.lua"
+      local sample = dofile "spec/app/samples/shared-tables/init.lua"
       sample.open(folder .. "/1")
       for _, spec in ipairs(sample.SPECS) do
         local text = assert(phub.call("graphs", spec.id, {}, 60000))

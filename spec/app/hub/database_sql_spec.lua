@@ -32,7 +32,7 @@ describe("the schema phub", function()
 
     before_each(function()
       server:sql "drop schema if exists phub cascade"
-      server:sql(folders.read "spec/samples/stored-0.7.0/phub.sql")
+      server:sql(folders.read "spec/app/samples/stored-0.7.0/phub.sql")
     end)
 
     it("gets the read without timers, also while a dump holds its tables", function()

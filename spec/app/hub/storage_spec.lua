@@ -5,7 +5,7 @@ local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
 
 -- The name in the stored child specs of version 3.
-package.preload["spec.support.storage-once"] = function() return require "spec.samples.storage-once" end
+package.preload["spec.support.storage-once"] = function() return require "spec.app.samples.storage-once" end
 
 local DATABASE = "/hub.db"
 local SEED = require "spec.support.seed"

@@ -1,7 +1,7 @@
 -- The ways of running requests under callgrind. Each writes the profile, and returns the instructions of one request.
 local callgrind = require "spec.instructions.callgrind"
 local folders = require "spec.support.folders"
-local gateway = require "spec.support.gateway"
+local gateway = require "spec.app.support.gateway"
 local os_process = require "spec.support.os_process"
 
 local counters = {}
@@ -21,7 +21,7 @@ local function interpret(operation, folder, args)
 end
 
 function counters.request(operation, folder)
-  local args = { "spec/instructions/simulate.lua", operation.name, tostring(operation.count) }
+  local args = { "spec/app/instructions/simulate.lua", operation.name, tostring(operation.count) }
   local program = interpret(operation, folder, args)
   assert(program:wait(callgrind.IDLE_LIMIT_MS).code == 0, program.errors)
   return callgrind.read_part(operation, callgrind.profile_of(operation, folder), 1)
@@ -30,7 +30,8 @@ end
 local function count_real_node(operation, folder)
   local _ <close> = setmetatable({}, { __close = gateway.finish })
   local node = gateway.own(interpret(operation, folder, {
-    "spec/instructions/serve.lua", "serve", "spec/instructions/app.lua", "--name", gateway.name() .. "@127.0.0.1",
+    "spec/app/instructions/serve.lua", "serve", "spec/app/instructions/app.lua", "--name",
+      gateway.name() .. "@127.0.0.1",
     "--http", "127.0.0.1:0", "--storage", folders.new(), "--heartbeat-timeout", tostring(LIMIT_MS),
   }))
   local connection = gateway.at(tonumber(node:expect("^Serving.*:(%d+)$", LIMIT_MS)), gateway.SECRET):connect()

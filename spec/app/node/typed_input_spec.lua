@@ -20,7 +20,7 @@ describe("input as people type it:", function()
       local app, place = folder .. "/app.lua", folder .. "/data "
       folders.write(app, 'require "phub.actor"("a", { state = {} })')
       assert.matches("ends with a blank", phub("serve", app, "--http", "127.0.0.1:0", "--storage", place))
-      assert.matches("ends with a blank", phub("restore", "spec/samples/stored-0.6.0/archive", "--storage", place))
+      assert.matches("ends with a blank", phub("restore", "spec/app/samples/stored-0.6.0/archive", "--storage", place))
       assert.same({ "app.lua" }, folders.names(folder))
     end)
   end)

@@ -1,4 +1,4 @@
-/* The uptime beside bad disks, while nothing else is written. spec/once/key_age_spec.lua has the
+/* The uptime beside bad disks, while nothing else is written. spec/app/once/key_age_spec.lua has the
  * other faults. */
 #include "scenario.h"
 

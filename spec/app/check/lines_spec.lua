@@ -1,0 +1,79 @@
+-- `phub check` names the lines that raise an error when they run, and no others.
+-- skip: thread valgrind (runs the command)
+local checked = require "spec.app.support.checked"
+local folders = require "spec.support.folders"
+local testing = require "phub.testing"
+
+local APP = [==[
+local phub, Shop = require "phub", actor("shop", { reads = { "peek" } })
+local URL = "https://mail.test/"
+function Shop:follow()
+  --[[ end end ]] local text = "end \" end" .. [=[ topic.subscribe "a" ]=]
+  phub.topic.subscribe(text) -- raises
+end
+function Shop:bill()
+  if self.a then self.b = 1 elseif self.b then self.c = 2 else
+    return phub.gen_server.get_state "tariff" -- raises
+  end
+  return actor.step("read", function() return phub.gen_server.get_state "tariff", phub.topic.subscribe "a" end)
+end
+function Shop:peek() return phub.gen_server.get_state "tariff" end
+function Shop.tasks.pay()
+  phub.topic.subscribe "a"
+  require "phub.gen_server".get_state "tariff" -- raises
+end
+function Shop:close()
+  actor.task "pay" -- raises
+  if self.is_empty then actor.delete() end
+end
+function Shop:close_or_pay()
+  if self.is_empty then return actor.delete() end
+  if self.is_due then actor.task "pay" else actor.delete() end
+end
+function Shop:close_unpaid()
+  actor.cancel_task(actor.task "pay")
+  actor.delete()
+end
+function Shop:mail(headers)
+  http.request { url = URL, body = "" }
+  process.spawn(function()
+    http.request { url = URL, json = { method = "GET" } } -- raises
+    http.request({ url = URL, method = "PATCH" }) -- raises
+    http.request { url = URL }
+    http.request { url = URL, method = "PUT", body = "" }
+    http.request { url = URL, body = "", headers = { ["Idempotency-Key"] = "k" } }
+    http.request { url = URL, body = "", headers = headers }
+  end)
+  actor.step("mail", function() process.spawn(function() http.request { url = URL, body = "" } end) end)
+end
+]==]
+
+describe("phub check", function()
+  local backup
+  setup(function()
+    local cluster <close> = testing.cluster { actors = checked.program 'actor("shop", {})', nodes = 1 }
+    backup = checked.backup(cluster)
+  end)
+  teardown(folders.remove)
+
+  it("warns of each line that it can see raising an error", function()
+    local expected, found, number = {}, {}, 0
+    for line in APP:gmatch "(.-)\n" do
+      number = number + 1
+      if line:find "%-%- raises$" then table.insert(expected, number) end
+    end
+    for _, finding in ipairs(checked.report(checked.program(APP), backup).warnings) do
+      table.insert(found, tonumber(finding.place:match "%d+$"))
+    end
+    table.sort(found)
+    assert.same(expected, found)
+  end)
+
+  it("names a method whose signature has another order", function()
+    local code, _, errors = checked.run { "--from", backup, checked.program [[
+      local Bank = actor("bank", { public = { move = "to: name, from: name" } })
+      function Bank:move(from, to) end ]] }
+    assert.equal(1, code)
+    assert.matches("app.lua:2: to is parameter 2 of bank:move", errors)
+  end)
+end)

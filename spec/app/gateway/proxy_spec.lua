@@ -1,0 +1,102 @@
+-- slow: needs Chromium and nginx
+local eventually = require "spec.support.eventually"
+local gateway = require "spec.app.support.gateway"
+local nginx = require "spec.app.support.nginx"
+
+local AUCTION, PAGES = "examples/auction/auction.lua", { "--static", "examples/auction/public" }
+
+describe("the recipe for nginx", function()
+  after_each(gateway.finish)
+
+  it("calls actors from Lua with a new key each time, also after a kill, and lends the secret to nobody", function()
+    if not require "luv".fs_stat "/usr/lib/nginx/modules/ngx_http_lua_module.so" then
+      return pending "needs libnginx-mod-http-lua, which conflicts with Debian's luajit"
+    end
+    local nodes = gateway.cluster(gateway.APP)
+    local proxy = nginx(nodes)
+    for i = 1, 8 do
+      if i == 4 then nodes[1].process:kill() end
+      local status, body = proxy:get("/tip", { ["Idempotency-Key"] = "ignored" })
+      assert.same({ 200, i }, { status, tonumber(body) })
+    end
+    assert.equal(8, select(2, proxy:get("/wallet/tip%20jar", gateway.as "tip jar")).balance)
+    assert.same({ 401, 404 }, { proxy:get "/wallet/tip%20jar", (proxy:get "/phub") })
+  end)
+
+  it("passes names and queries unchanged under a prefix", function()
+    local node = gateway.serve(gateway.APP, { secret = gateway.SECRET })
+    local page = require "spec.support.folders".read "doc/operations/proxies.md"
+    local location = page:match "```nginx\n(location /api/.-)```"
+    local proxy, ann = nginx({ node, node, node }, (location:gsub("%%", "%%%%"))), gateway.as "ann"
+    assert.equal("a/b//c?d%41 é", select(2, proxy:post("/api/probe/a%2Fb%2F%2Fc%3Fd%2541%20%C3%A9/who", nil, ann)).name)
+    local stream = proxy:connect():send("GET", "/api/_watch?actor=probe%2Fa%26b", nil, ann)
+    assert.equal("probe/a&b", stream:event().actor)
+  end)
+end)
+
+describe("the auction's page", function()
+  local browser
+  before_each(function() browser = require "spec.support.browser".start() end)
+  after_each(function()
+    browser:stop()
+    gateway.finish()
+  end)
+
+  local function shows(page, selector, text)
+    eventually(function() return page:text(selector) == text, page:text "body" end, gateway.MS)
+  end
+
+  local function enter(url, name)
+    local page = browser:open(url)
+    page:type("#name", name)
+    page:type("#password", "open sesame\n")
+    shows(page, "#balance", "$0")
+    page:type("#top-up", "\n")
+    shows(page, "#balance", "$500")
+    return page
+  end
+
+  local function bid(page, amount)
+    eventually(function() return page:run "return !document.querySelector('article button').disabled" end, gateway.MS)
+    page:run "const input = document.querySelector('article input'); input.focus(); input.value = ''"
+    page:type("article input", amount .. "\n")
+  end
+
+  it("works without a secret, and shows what users type as text", function()
+    local url = gateway.serve(AUCTION, { args = PAGES }).url
+    local page = enter(url, "Zoë <b>")
+    page:type("#title", "<img src=x> & co\n")
+    shows(page, "article h3", "<img src=x> & co")
+    shows(page, "article small", "Offered by Zoë <b>")
+    local other = browser:open(url)
+    other:type("#name", "Zoë <b>")
+    other:type("#password", "another password\n")
+    shows(other, "#notice", "Wrong password.")
+  end)
+
+  it("works behind nginx, through a kill of the node that serves its stream", function()
+    local nodes = gateway.cluster(AUCTION, PAGES)
+    local url = nginx(nodes).url
+    assert.equal(200, (nodes[1]:post("/auction/lamp/open", { title = "Lamp", seconds = 3600 })))
+    local ann = enter(url, "ann")
+    shows(ann, ".price", "$0")
+    bid(ann, 30)
+    shows(ann, ".standing", "You lead")
+    local serving = eventually(function()
+      for _, node in ipairs(nodes) do
+        if node:metrics():find "\nphub_gateway_watched_actors 2\n" then return node end
+      end
+    end)
+    local bob = enter(url, "bob")
+    shows(bob, ".price", "$30")
+    serving.process:kill()
+    bid(bob, 40)
+    shows(ann, ".standing", "Outbid")
+    shows(ann, "#balance", "$500")
+    shows(bob, "#balance", "$460")
+    bid(ann, 501)
+    shows(ann, "#notice", "Your wallet does not cover that bid.")
+    bid(ann, 50)
+    shows(bob, ".price", "$50")
+  end)
+end)

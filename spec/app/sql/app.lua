@@ -1,0 +1,1 @@
+require "spec.app.sql.scripted".declare()

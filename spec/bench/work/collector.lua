@@ -1,2 +1,0 @@
--- The collector of spec/bench/tracing.lua, which drops all spans.
-require "phub.gateway".route("POST /v1/traces", function() return { status = 200 } end)
