@@ -18,7 +18,7 @@ local ERROR_BYTES = 300
 -- Lua shortens long paths at their beginning. In the errors that 0.9.0 has stored, no path has the folder `app`.
 local function is_phub(file)
   local path = file:match "^.*(phub/.*)%.lua$"
-  if not path then return false end
+  if not path or path == "phub/app" then return false end -- a program's app.lua: phub.app is a folder
   local name = path:gsub("/init$", ""):gsub("/", ".")
   return package.loaded[name] ~= nil or package.loaded[name:gsub("^phub", "phub.app")] ~= nil
 end
