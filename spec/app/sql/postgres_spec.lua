@@ -218,7 +218,7 @@ describe("phub.sql", function()
     connect((postgres:create "restricted":gsub("phub@", "bob@")))
     assert.matches("phub_sql.*permission denied", failure "return db:once(function() end)".message)
     local page <close> = assert(io.open "doc/api/sql.md")
-    local statements = page:read "a":match "```sql\n(.-)```"
+    local statements = page:read "a":match "```sql\n(create schema .-)```"
     assert.matches(require "phub.app.sql.claims".TABLES, statements, 1, true)
     postgres:sql(statements:gsub("to app", "to bob"), "restricted")
     assert.is_true((call "return db:once(function() end)"))
