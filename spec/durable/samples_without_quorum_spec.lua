@@ -4,7 +4,7 @@ local core = require "phub.core"
 local folders = require "spec.support.folders"
 local phub = require "phub"
 
-local SAMPLES = "spec/app/samples/cluster-0.9.0/"
+local SAMPLES = "spec/samples/cluster-0.9.0/"
 local books = dofile(SAMPLES .. "books.lua")
 
 local HUB = books.HUB

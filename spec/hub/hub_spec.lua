@@ -354,15 +354,15 @@ describe("a hub", function()
     end))
 
     it("say why a child does not run", test(function()
-      package.loaded["spec.app.once"] = { start = function()
-        if package.loaded["spec.app.once"].ran then return nil, "no more" end
-        package.loaded["spec.app.once"].ran = true
+      package.loaded["spec.once"] = { start = function()
+        if package.loaded["spec.once"].ran then return nil, "no more" end
+        package.loaded["spec.once"].ran = true
         return children.start()
       end }
-      start { { id = "a", start = { "spec.app.once", "start" } }, children.spec "b" }
+      start { { id = "a", start = { "spec.once", "start" } }, children.spec "b" }
       hub:cast("a", "crash")
       eventually(function() return select(4, hub:child_lookup("a", { with_metadata = true })) == "backoff" end)
-      package.loaded["spec.app.once"] = nil
+      package.loaded["spec.once"] = nil
       local _, err = hub:call("a", "args", 1)
       assert.same({ "timeout", "backoff", "no more" }, { err.code, err.waiting, err.reason })
       assert.equal("timeout: the child does not run (backoff) (no more)", tostring(err))
