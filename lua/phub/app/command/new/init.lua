@@ -18,7 +18,7 @@ local TEMPLATED = {
 ---@param directory string
 ---@return phub.new.file[]
 local function render(directory)
-  local values = { LIBRARY = json.encode(assert(core.real_path(HERE .. "../../.."))) }
+  local values = { LIBRARY = json.encode(assert(core.real_path(HERE .. "../../../.."))) }
   local files = {}
   local function add(name, text) files[#files + 1] = { path = directory .. "/" .. name, text = text } end
   for _, name in ipairs(TEMPLATED) do
