@@ -27,7 +27,7 @@ local function start_program(code)
   end
   package.loaded.job = { start = function() return process.spawn_link(process.sleep, 3000) end }
   local specs = {}
-  for i = 1, code.lacks_rooms and 0 or 12 do
+  for i = 1, code.lacks_rooms and 0 or code.rooms or 12 do
     specs[i] = { id = "room" .. i, start = { "room", "start", { "room" .. i } } }
   end
   if not code.lacks_hub then assert(phub.start_link { hub_id = "rooms", child_specs = specs }) end
@@ -64,7 +64,7 @@ local function probe(node, seconds)
 end
 
 local function own_room(node)
-  return node:run(function() return require "phub".which_children "rooms".children[1].id end)
+  return node:run(function() return (require "phub".which_children "rooms".children[1] or {}).id end)
 end
 
 describe("a restarted node", function()
@@ -81,10 +81,35 @@ describe("a restarted node", function()
     local cluster <close> = open()
     restart(cluster[1], { crash_ms = 3000 })
     assert.equal(1, (ask(cluster[1], "ready", "--wait", "60")))
+    restart(cluster[1], {})
+    cluster:sleep(35000)
     restart(cluster[1], { crash_ms = 8000 })
     cluster:sleep(20000)
     assert.equal(1, (ask(cluster[1], "ready", "--wait", "60")))
   end)
+
+  it("is ready, however late it is asked, if its children crash as those on the other nodes do", function()
+    local code = { crash_ms = 14000 }
+    local cluster <close> = open(code)
+    restart(cluster[1], code)
+    cluster:sleep(40000)
+    assert.is_nil(probe(cluster[1], 15))
+  end)
+
+  for _, how in ipairs { "stop", "kill" } do
+    it("is held to 5 s, and no more, if its only child crashed before: " .. how, function()
+      local cluster <close> = open { rooms = 1, crash_ms = 14000 }
+      local node
+      for _, candidate in ipairs(cluster) do node = own_room(candidate) and candidate or node end
+      cluster:sleep(23000)
+      node[how](node)
+      start(node, { rooms = 1, crash_ms = 14000 })
+      cluster:sleep(40000)
+      assert.is_nil(probe(node, 10))
+      restart(node, { rooms = 1, crash_ms = 3000 })
+      assert.matches("room1 crashes there", probe(node, 30))
+    end)
+  end
 
   it("is not ready if its permanent children end normally, unless they did so before", function()
     local code = { crash_ms = 1000, reason = "normal" }

@@ -19,6 +19,7 @@ typedef struct ph_entry {
   uint16_t module_len, function_len;
   bool implies_handover; /* for a child that it has started: see ph_hub_start_implies_handover */
   bool needs_timers;     /* the host's own: the function has failed while a server's timer waited */
+  bool has_crashed_elsewhere; /* a child of it, on another node */
   const char *function;
   char module[]; /* and a NUL, the function's name, and a NUL */
 } ph_entry;

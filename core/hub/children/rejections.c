@@ -289,6 +289,7 @@ static bool to_failure(ph_hub *h, const record *x, ph_failure *out) {
                       .fault = x->fault,
                       .reason = x->reason,
                       .at = x->failed_at,
+                      .is_late = x->fault == PH_FAULT_CRASH && x->lived > PH_MS(PH_STABLE_MS),
                       .is_down = !x->ran_at,
                       .has_recovered = has_recovered(h, x),
                       .fails_elsewhere = is_excused,

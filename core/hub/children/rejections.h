@@ -33,6 +33,7 @@ typedef struct ph_failure {
   ph_fault fault;
   const ph_bytes *reason; /* may be NULL */
   uint64_t at;            /* ns */
+  bool is_late;           /* a crash of an instance older than PH_STABLE_MS */
   bool is_down;           /* no instance has run here since */
   bool has_recovered;     /* one has stayed up, and for longer than those that kept crashing */
   bool fails_elsewhere;   /* or no other node has its start function */

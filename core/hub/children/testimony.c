@@ -1,5 +1,6 @@
 /* What the holder of a child can tell a node that joins: that the child fails on the holder too, or
- * that it has worked on an earlier node of that name.
+ * that it has worked on an earlier node of that name. It also tells whether the child has been
+ * crashing, because the next node may restart before the new one has seen a crash itself.
  *
  * A row remembers only the name of the last node that the child has had to leave. That is enough
  * for a rolling restart, and takes no memory. */
@@ -35,20 +36,22 @@ static uint8_t number_name(ph_hub *h, const ph_member *m) {
 }
 
 bool ph__has_crashed_within(const ph_hub *h, const ph_fact *f, uint64_t ms) {
-  uint64_t restarted_at = f->owner->restarted_at[f->row->hash % PH_RESTART_SLOTS];
-  return f->has_crashed && (ph_now(h->env) - restarted_at) / PH_MS(1) < ms;
+  return f->has_crashed && ph__has_restarted_within(h, f, ms);
 }
 
 /* A sleeper may have come there asleep. A child that keeps crashing runs now and then. */
 static bool has_worked(const ph_hub *h, const ph_fact *f) {
-  return ph__has_run(f) && f->last != 0 && !ph__has_crashed_within(h, f, RECOVERY_MS);
+  bool is_recovering = f->row->has_crashed && ph__has_restarted_within(h, f, RECOVERY_MS);
+  return ph__has_run(f) && f->last != 0 && !is_recovering;
 }
 
 void ph__note_departure(ph_hub *h, const ph_member *m) {
   if (ph_list_empty(&m->facts)) return;
   uint8_t number = number_name(h, m);
-  PH_EACH(const ph_fact, f, &m->facts, in_owner)
+  PH_EACH(const ph_fact, f, &m->facts, in_owner) {
+    f->row->was_crashing = f->row->has_crashed = ph__is_crashing(f);
     if (has_worked(h, f)) f->row->worked_on = number & PH_DEPARTED_NAMES;
+  }
 }
 
 ph_testimony ph__testimony_for(ph_hub *h, const ph_row *r, const ph_member *m) {

@@ -2,6 +2,7 @@
  *
  * The node passes when one child of each start function that has worked under its name has come up
  * on it, and has stayed up for PH_STABLE_MS. Why a child has not done so makes no difference.
+ * A later crash takes the pass back, unless the function's children also crash without this node.
  * trial_function.h follows one start function, and trial.c finds children for it.
  *
  * Other members need to know nothing of a trial: the node fetches a child with a pin. */
@@ -49,9 +50,10 @@ bool ph_hub_is_elder(ph_hub *h, const ph_nodeent *member);
 
 /* What the registry of a node on trial cannot show, and other nodes or the database can. */
 typedef enum ph_hint {
-  PH_HINT_WORKED, /* the child has worked under the node's name */
-  PH_HINT_SPARE,  /* the child is not durable, and yet keeps its state in a move */
-  PH_HINT_STORED, /* the child sleeps in the database */
+  PH_HINT_WORKED,  /* the child has worked under the node's name */
+  PH_HINT_SPARE,   /* the child is not durable, and yet keeps its state in a move */
+  PH_HINT_STORED,  /* the child sleeps in the database */
+  PH_HINT_CRASHED, /* the child was crashing before the node restarted */
   PH_HINTS
 } ph_hint;
 

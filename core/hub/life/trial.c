@@ -121,7 +121,8 @@ static ph_offer offer_of(ph_function_trial *f, const ph_row *r) {
   ph_hub *h = f->hub;
   const ph_spec *spec = r->live->spec;
   ph_failure failure;
-  bool has_failed = ph__failure_of(h, (ph_key){r->id, r->id_len}, &failure);
+  bool has_failed =
+      ph__failure_of(h, (ph_key){r->id, r->id_len}, &failure) && !ph__is_usual_crash(f, &failure);
   if (r->testimony == PH_FAILS_ELSEWHERE || (has_failed && f->is_seen_required))
     return PH_OFFER_NONE;
   if (r->child) return offer_here(f, r->child);
@@ -142,6 +143,7 @@ static void survey_row(ph_trial *t, const ph_row *r) {
   ph_entry *entry = r->live->spec->entry;
   ph_function_trial *f = is_covered ? find_or_add(t, entry) : find(t, entry);
   if (!f) return;
+  f->was_crashing |= r->was_crashing;
   f->is_seen_worked |= has_worked;
   f->is_seen_required |= has_worked || is_free_sleeper(t, r);
   if (!ph__lacks_witness(f)) return;
@@ -285,14 +287,16 @@ int ph_hub_take_hint(ph_hub *h, ph_hint hint, ph_key module, ph_key function, ph
   if (!is_valid) return 0;
   ph_row *r = ph_hub_find(h, id.p, id.n);
   if (hint == PH_HINT_WORKED && r && !r->testimony) r->testimony = PH_HAS_WORKED_HERE;
+  if (hint == PH_HINT_CRASHED && r) r->was_crashing = true;
   ph_entry *entry = ph_entry_get(&h->specs, module.p, module.n, function.p, function.n);
   if (!entry) return PH_ENOMEM;
   bool counts = r ? !is_dropped(t, r) : hint == PH_HINT_STORED;
   ph_function_trial *f = find(t, entry);
-  if (!f && counts && hint != PH_HINT_SPARE) f = find_or_add(t, entry);
+  bool demands_trial = hint == PH_HINT_WORKED || hint == PH_HINT_STORED;
+  if (!f && counts && demands_trial) f = find_or_add(t, entry);
   ph_entry_unref(&h->specs, entry);
   if (!f) return 0;
-  if (hint != PH_HINT_WORKED) {
+  if (hint == PH_HINT_SPARE || hint == PH_HINT_STORED) {
     ph__child_id_set(&f->hinted, id);
     f->hint = hint;
   }

@@ -267,7 +267,7 @@ static void step_watches(ph_function_trial *f, const ph_row *r, const ph_failure
     return;
   }
   if (runs_here(r) && is_blocked(f, r->child, context)) return;
-  bool has_recovered = !failure || failure->has_recovered;
+  bool has_recovered = !failure || failure->has_recovered || ph__is_usual_crash(f, failure);
   if (has_recovered && has_passed(f, f->since, PH_STABLE_MS)) pass(f);
 }
 
@@ -275,6 +275,7 @@ static void step_watches(ph_function_trial *f, const ph_row *r, const ph_failure
 static bool follow_failure(ph_function_trial *f, const ph_failure *failure) {
   bool is_new = f->state != PH_TRIAL_FAILS && (failure->is_down || failure->at > f->since);
   if (f->state == PH_TRIAL_PASSED) {
+    if (ph__is_usual_crash(f, failure)) return false;
     if (is_new && f->is_suspect && !failure->fails_elsewhere) fail(f);
     return is_new;
   }
@@ -330,6 +331,7 @@ void ph__function_trial_step(ph_function_trial *f, const ph_trial_context *conte
 
 void ph__function_trial_note_failure(ph_function_trial *f, const ph_failure *failure) {
   if (f->state == PH_TRIAL_CLOSED || (f->failed_at && f->is_suspect)) return;
+  if (ph__is_usual_crash(f, failure)) return;
   take_witness(f, failure->id, true);
   f->is_required = true;
   f->may_sleep = true; /* until a row says otherwise */

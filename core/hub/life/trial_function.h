@@ -47,6 +47,7 @@ typedef struct ph_function_trial {
   ph_outcome excuse; /* UNTRIED */
   bool is_required;  /* see ph_verdict */
   bool has_worked;   /* by testimony, so that even an absent module counts against this node */
+  bool was_crashing; /* one of its children, before the restart */
   bool has_fetched;  /* a witness that had not failed; one such attempt is enough */
   unsigned losses;   /* of witnesses that were stopped, or have moved on */
 
@@ -95,6 +96,12 @@ void ph__function_trial_describe(const ph_function_trial *f, ph_verdict *out);
 
 static inline bool ph__lacks_witness(const ph_function_trial *f) {
   return f->state == PH_TRIAL_SEEKS || f->state == PH_TRIAL_UNTRIED;
+}
+
+/* Such a crash takes no pass back, and the next instance need not outlive it. It still ends a
+ * watch, because the instance may have hung until then. */
+static inline bool ph__is_usual_crash(const ph_function_trial *f, const ph_failure *failure) {
+  return failure->is_late && (f->was_crashing || f->entry->has_crashed_elsewhere);
 }
 
 bool ph__is_pinned_elsewhere(const ph_hub *h, const ph_row *r);

@@ -32,8 +32,11 @@ int ph_hub_each_hint(ph_hub *h, ph_key name, ph_on_hint *each, void *ctx) {
   uint8_t number = ph__departed_number(h, name);
   for (size_t i = 0; i < PH_BUCKETS && !err; i++)
     PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket) {
-      if (!r->live || ph__has_rejection(h, r)) continue;
-      if (!err && number && r->worked_on == number) err = report(&s, PH_HINT_WORKED, r);
+      if (!r->live) continue;
+      bool has_worked = number && r->worked_on == number;
+      if (!err && has_worked && r->was_crashing) err = report(&s, PH_HINT_CRASHED, r);
+      if (ph__has_rejection(h, r)) continue;
+      if (!err && has_worked) err = report(&s, PH_HINT_WORKED, r);
       if (!err && is_spare(h, r->child)) err = report(&s, PH_HINT_SPARE, r);
     }
   ph_ranges_deinit(&s.seen);

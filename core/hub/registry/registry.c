@@ -407,10 +407,28 @@ static bool shows_crash(const ph_fact *f, uint8_t state, uint64_t serial) {
   return state == PH_FACT_STARTING || (state == PH_FACT_BACKOFF && serial != PH_ASLEEP);
 }
 
+static void note_crash(ph_fact *f) {
+  ph_row *r = f->row;
+  f->has_crashed = r->has_crashed = true;
+  if (r->live && f->owner != &f->owner->hub->self)
+    r->live->spec->entry->has_crashed_elsewhere = true;
+}
+
+bool ph__has_restarted_within(const ph_hub *h, const ph_fact *f, uint64_t ms) {
+  uint64_t restarted_at = f->owner->restarted_at[f->row->hash % PH_RESTART_SLOTS];
+  return (ph_now(h->env) - restarted_at) / PH_MS(1) < ms;
+}
+
+bool ph__is_crashing(const ph_fact *f) {
+  if (!f->row->has_crashed) return false;
+  return !ph__has_run(f) || ph__has_restarted_within(f->owner->hub, f, PH_SETTLED_MS);
+}
+
 void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
-  if (shows_crash(f, state, serial)) f->has_crashed = true;
+  if (f->row->has_crashed && !ph__is_crashing(f)) f->row->has_crashed = false;
+  if (shows_crash(f, state, serial)) note_crash(f);
   bool begins_to_run = state == PH_FACT_RUNNING && (f->state != state || f->serial != serial);
-  if (f->has_crashed && begins_to_run)
+  if ((f->has_crashed || f->row->has_crashed) && begins_to_run)
     f->owner->restarted_at[f->row->hash % PH_RESTART_SLOTS] = ph_now(f->owner->hub->env);
   if (f->owner->hub->events.wanted) ph__event_pid(f, state == PH_FACT_RUNNING ? serial : 0);
   f->state = state;

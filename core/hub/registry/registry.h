@@ -238,7 +238,9 @@ struct ph_row {
   const char *id; /* in its ph_spot */
   uint16_t id_len;
   bool dirty, is_urgent; /* see ph_registry.dirty */
-  bool first_intent_used, first_fact_used;
+  bool first_intent_used : 1, first_fact_used : 1;
+  bool has_crashed : 1;  /* on any node, and has not been seen to run for PH_SETTLED_MS since */
+  bool was_crashing : 1; /* when it last had to leave a node, or when this node joined */
   uint8_t permits;       /* how many of hub->permits.all are about it */
   uint8_t worked_on : 6; /* see PH_DEPARTED_NAMES; 0: no name */
   uint8_t testimony : 2; /* ph_testimony */
@@ -358,6 +360,10 @@ int ph__number_compare(const ph_hub *h, ph_number a, ph_number b);
 ph_fact *ph__fact_find(const ph_row *r, const ph_member *owner);
 int ph__fact_set(ph_hub *h, ph_row *r, ph_member *owner, ph_number num, uint8_t state,
                  uint64_t serial);
+/* Only for a child that has crashed: true if it last began to run less than `ms` ago. */
+bool ph__has_restarted_within(const ph_hub *h, const ph_fact *f, uint64_t ms);
+/* True if the child has crashed on any node, and has not run for PH_SETTLED_MS since. */
+bool ph__is_crashing(const ph_fact *f);
 void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial);
 ph_fact *ph__pass_find(const ph_row *r, const ph_member *owner);
 int ph__pass_set(ph_hub *h, ph_row *r, ph_member *owner, ph_number num, uint64_t times,

@@ -69,14 +69,14 @@ int ph__r_spec(ph_rows *in, ph_spec **out) {
 }
 
 /* ---- FACTS: id, state, number, serial; more: is it active, or about to be; does it act; since
- * when has a running one its state, or has the node the child by choice (PASSED); ph_testimony, in
- * a snapshot. State 0: the fact is gone. */
+ * when has a running one its state, or has the node the child by choice (PASSED); in a snapshot,
+ * ph_testimony and ph__is_crashing. State 0: the fact is gone. */
 
 void ph__w_fact(ph_batch *b, const ph_fact *f) {
-  ph__w_fact_with(b, f, PH_NO_TESTIMONY);
+  ph__w_fact_with(b, f, PH_NO_TESTIMONY, false);
 }
 
-void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony) {
+void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony, bool is_crashing) {
   b->rows++;
   w_id(b, f->row->id, f->row->id_len);
   ph_w_uint(&b->body, f->state);
@@ -84,12 +84,14 @@ void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony) {
   ph_w_uint(&b->body, f->serial);
   bool has_since = f->state == PH_FACT_RUNNING || f->state == PH_FACT_PASSED;
   uint64_t since = has_since ? f->since : 0;
-  if (!f->role && !since && !testimony) return;
-  ph_buf *more = ph__batch_more(b, testimony ? 4 : since ? 3 : 2);
+  bool testifies = testimony || is_crashing;
+  if (!f->role && !since && !testifies) return;
+  ph_buf *more = ph__batch_more(b, is_crashing ? 5 : testimony ? 4 : since ? 3 : 2);
   ph_w_bool(more, f->role != PH_STANDS_BY);
   ph_w_bool(more, f->role == PH_ACTS);
-  if (since || testimony) ph_w_uint(more, since);
-  if (testimony) ph_w_uint(more, testimony);
+  if (since || testifies) ph_w_uint(more, since);
+  if (testifies) ph_w_uint(more, testimony);
+  if (is_crashing) ph_w_bool(more, true);
 }
 
 ph_testimony ph__r_testimony(ph_rows *in) {
@@ -97,6 +99,13 @@ ph_testimony ph__r_testimony(ph_rows *in) {
   uint64_t said;
   bool is_known = in->more_fields > 0 && !ph_r_uint(&field, &said) && said <= PH_FAILS_ELSEWHERE;
   return is_known ? (ph_testimony)said : PH_NO_TESTIMONY;
+}
+
+bool ph__r_is_crashing(ph_rows *in) {
+  ph_reader field = in->more;
+  uint64_t testimony;
+  bool said;
+  return in->more_fields > 1 && !ph_r_uint(&field, &testimony) && !ph_r_bool(&field, &said) && said;
 }
 
 int ph__r_fact(ph_rows *in, const char **id, size_t *n, ph_fact *out) {

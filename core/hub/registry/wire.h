@@ -203,8 +203,9 @@ int ph__r_spec(ph_rows *in, ph_spec **out) PH_MUST_CHECK;              /* borrow
 int ph__r_meta(ph_hub *h, ph_reader *r, ph_bytes **out) PH_MUST_CHECK; /* with a reference */
 
 void ph__w_fact(ph_batch *b, const ph_fact *f);
-void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony);
+void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony, bool is_crashing);
 ph_testimony ph__r_testimony(ph_rows *in); /* after ph__r_fact */
+bool ph__r_is_crashing(ph_rows *in);       /* the same */
 int ph__r_fact(ph_rows *in, const char **id, size_t *n, ph_fact *out) PH_MUST_CHECK;
 
 void ph__w_row(ph_hub *h, ph_batch *b, const ph_row *r, bool live); /* with all tombstones */

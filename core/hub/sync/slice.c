@@ -29,8 +29,10 @@ static bool snap_slice(ph_hub *h, ph_member *m) {
     if (!x) break;
     bytes += 24u + m->sync.snap.at->row->id_len;
     const ph_fact *f = m->sync.snap.at;
-    if (f->state != PH_FACT_ARRIVING)
-      ph__w_fact_with(x, f, passed ? PH_NO_TESTIMONY : ph__testimony_for(h, f->row, m));
+    if (passed)
+      ph__w_fact(x, f);
+    else if (f->state != PH_FACT_ARRIVING)
+      ph__w_fact_with(x, f, ph__testimony_for(h, f->row, m), ph__is_crashing(f));
     ph__cursor_next(h, &m->sync.snap);
   }
   if (!send_slice(h, m, passes, whole)) whole = false;

@@ -125,6 +125,7 @@ static int fact_in(ph_hub *h, ph_member *m, ph_rows *in, bool passed) {
   if (f.state && passed) return ph__pass_set(h, row, m, f.num, f.serial, f.since);
   ph_testimony testimony = ph__r_testimony(in);
   if (testimony > row->testimony) row->testimony = testimony & 3;
+  if (ph__r_is_crashing(in)) row->has_crashed = row->was_crashing = true;
   int err = passed ? 0 : ph__route_report(h, row, m, f.state);
   if (err) return err;
   if (f.state) err = ph__fact_set(h, row, m, f.num, f.state, f.serial);

@@ -6,7 +6,7 @@ local rows = require "phub.hub.rows"
 local trial_hints = {}
 
 ---@class phub.trial.hint  see ph_hint
----@field kind "worked"|"spare"|"stored"
+---@field kind "worked"|"spare"|"stored"|"crashed"
 ---@field module string
 ---@field name string  of the start function
 ---@field id string

@@ -13,8 +13,10 @@ static const char *const OUTCOMES[PH_OUTCOMES] = {[PH_OUTCOME_PASSED] = "passed"
                                                   [PH_OUTCOME_FAILS_ELSEWHERE] = "fails_elsewhere",
                                                   [PH_OUTCOME_NEWER_STATE] = "newer_state"};
 
-static const char *const HINTS[PH_HINTS + 1] = {
-    [PH_HINT_WORKED] = "worked", [PH_HINT_SPARE] = "spare", [PH_HINT_STORED] = "stored"};
+static const char *const HINTS[PH_HINTS + 1] = {[PH_HINT_WORKED] = "worked",
+                                                [PH_HINT_SPARE] = "spare",
+                                                [PH_HINT_STORED] = "stored",
+                                                [PH_HINT_CRASHED] = "crashed"};
 
 static void append(lua_State *L) { /* the value on the top to the list below it [-1, +0] */
   lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
