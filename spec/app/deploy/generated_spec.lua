@@ -2,7 +2,8 @@
 --
 -- The oracle knows no kinds of failure. It only calls the children. Either the deploy stops while the old nodes still
 -- serve, or all children run at its end. It excuses what `phub ready` has named as untried, and faults that come later
--- than the manual's limit. PHUB_SPEC_SEEDS=n runs more deploys.
+-- than the manual's limit. Some children also crash periodically in all releases, and the operator may ask late.
+-- PHUB_SPEC_SEEDS=n runs more deploys.
 local command = require "spec.support.simulated_command"
 local folders = require "spec.support.folders"
 local release = require "spec.app.deploy.release"
@@ -17,12 +18,14 @@ local NODES = 3
 local STABLE_MS = 5000 -- the manual's limit: a fault has to show within this time after a child has come up
 local CALL_INTERVAL_MS = 1000
 local WAIT_SECONDS = 90
+local LONGEST_DELAY_MS = 120000 -- before the first question
 local RECOVERY_MS = 70000 -- longer than a backoff, or the limit on a start
+local BACKOFF_MS = 35000 -- longer than the wait of a child that keeps crashing
 
 local function pick(list) return list[random(#list)] end
 
 local function make_plan()
-  local plan = { children = pick { "plain", "plain", "durable", "actors" }, counts = {} }
+  local plan = { children = pick { "plain", "plain", "durable", "actors" }, counts = {}, crash_ms = {} }
   plan.migration = pick { "cold_swap", "hot_swap" }
   plan.handover = plan.children == "durable" or random(3) > 1
   plan.distribution = pick { "consistent_hashing", "consistent_hashing", "centralized_load_balancer", "guided" }
@@ -37,11 +40,14 @@ local function make_plan()
   plan.distribution_options = is_bounded and { max_load = 1.25 } or nil
   plan.has_traffic = random(3) == 1
   for _, name in ipairs(release.FUNCTIONS) do plan.counts[name] = pick { 1, 3, 8 } end
+  if plan.children ~= "actors" and random(3) > 1 then
+    plan.crash_ms[pick(release.FUNCTIONS)] = random(4) == 1 and random(1000, 10000) or random(10000, 32000)
+  end
   return plan
 end
 
 local function make_fault(plan)
-  if random(6) == 1 then return nil end
+  if random(next(plan.crash_ms) and 3 or 6) == 1 then return nil end
   local fault = { how = pick { "raise", "hang", "exit" }, target = pick(release.FUNCTIONS) }
   fault.place = plan.children == "actors" and "migrate" or
     pick { "load", "start", "init", "prepare", "alter", "migrate", "message" }
@@ -92,16 +98,25 @@ function Site:restart(number, version, fault)
   node:start()
   self:start(number, version, fault)
   if self.plan.has_traffic then self:run(number, "begin_traffic", self.plan) end
+  local delay_ms = random(3) > 1 and random(LONGEST_DELAY_MS) or 0
+  self.cluster:sleep(delay_ms)
   local code, text = self.phub(node, { "ready", "--wait", tostring(WAIT_SECONDS) })
-  table.insert(self.story, ("version %d on node %d: %s"):format(version, number, text))
+  table.insert(self.story, ("version %d on node %d, after %d ms: %s"):format(version, number, delay_ms, text))
   local untried = {}
   for _, name in ipairs(release.FUNCTIONS) do untried[name] = text:find("not tried: [^\n]*" .. name) ~= nil end
   return code == 0, untried
 end
 
+--- A child that crashes in all releases has to answer once between two waits for its restart.
+function Site:add_counts_between_crashes(name, counts)
+  local found = self:run(NODES, "await_counts", self.plan, name, BACKOFF_MS)
+  for id, count in pairs(found) do counts[id] = counts[id] or count end
+end
+
 --- Returns the ids of the children of that start function that do not answer, and the counts of all that do.
 function Site:find_silent(name)
   local counts, silent = self:run(NODES, "read_counts", self.plan), {}
+  if self.plan.crash_ms[name] then self:add_counts_between_crashes(name, counts) end
   for number = 1, self.plan.counts[name] do
     local id = ("%s:%d"):format(name, number)
     if not counts[id] then table.insert(silent, id) end
@@ -127,6 +142,8 @@ local function open(cluster, plan, fault)
   end
   for number = 1, plan.has_traffic and NODES or 0 do site:run(number, "begin_traffic", plan) end
   cluster:sleep(3000)
+  -- Before its first crash, nothing tells such a child from one that works.
+  for _, ms in pairs(plan.crash_ms) do cluster:sleep(ms + random(2 * ms)) end
   return site
 end
 
@@ -139,7 +156,7 @@ local function check_tried(site, untried, own)
   for _, name in ipairs(release.FUNCTIONS) do
     local has_worked = plan.sleeps
     for id in pairs(own) do has_worked = has_worked or id:find(name, 1, true) end
-    site:check(not (has_worked and untried[name]), "%s is untried", name)
+    site:check(plan.crash_ms[name] or not (has_worked and untried[name]), "%s is untried", name)
   end
 end
 
@@ -189,7 +206,8 @@ local function play(seed)
   end
   if fault or not keeps_states(plan) or plan.distribution == "guided" then return end
   for id, count in pairs(select(2, site:find_silent(release.FUNCTIONS[1]))) do
-    site:check(count == 1, "%s has lost its state", id)
+    local forgets = plan.children == "plain" and plan.crash_ms[id:match "^%a+"]
+    site:check(forgets or count == 1, "%s has lost its state", id)
   end
 end
 

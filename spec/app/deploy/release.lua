@@ -30,7 +30,8 @@ local function make_trap(fault, name)
   end
 end
 
-local function define_server(name, trap, version)
+-- `crash_ms`: each instance crashes at that age, in every release.
+local function define_server(name, trap, version, crash_ms)
   local server = { state_version = version }
   function server.start()
     trap "start"
@@ -38,8 +39,10 @@ local function define_server(name, trap, version)
   end
   function server.init()
     trap "init"
+    if crash_ms then process.send_after(crash_ms, process.self(), "crash") end
     return { n = 0 }
   end
+  function server.handle_info() error "the old bug" end
   function server.handle_call(state, by)
     trap "message"
     state.n = state.n + by
@@ -87,7 +90,7 @@ function release.start(plan, storage, version, fault)
     if plan.children == "actors" then
       define_type(name, trap, version, plan)
     else
-      local server = define_server(name, trap, version)
+      local server = define_server(name, trap, version, plan.crash_ms[name])
       if plan.handover then add_handover(server, trap) end
     end
   end
@@ -146,6 +149,22 @@ function release.read_counts(plan)
     local count = future:await()
     if math.type(count) then counts[id] = count end
   end
+  return counts
+end
+
+--- Calls each child of that start function until it answers, for up to `ms`. Returns the counts by id.
+function release.await_counts(plan, name, ms)
+  local futures, counts, deadline = {}, {}, process.now() + ms
+  for number = 1, plan.counts[name] do
+    futures[number] = phub.future.async(function()
+      while process.now() < deadline do
+        local _, count = pcall(call, plan, name, number)
+        if math.type(count) then return count end
+        process.sleep(500)
+      end
+    end)
+  end
+  for number, future in ipairs(futures) do counts[id_of(name, number)] = future:await(2 * ms) end
   return counts
 end
 
