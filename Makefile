@@ -70,7 +70,7 @@ CORE_SRC := $(foreach f,$(CORE_ALL),$(if $(findstring /test/,$(f)),,$(f)))
 BIND_ALL := $(call find_c,lua/src)
 # The module also builds without the application layer.
 HAS_APP := $(wildcard lua/src/app)
-BIND_SRC := $(filter-out lua/src/test/%,$(BIND_ALL))
+BIND_SRC := $(filter-out lua/src/test/% lua/src/app/test/%,$(BIND_ALL))
 LUA_FILES := $(sort $(shell find lua/phub -name '*.lua' 2>/dev/null))
 PAGE_FILES := $(wildcard lua/phub/command/console/page/* lua/phub/app/command/console/page/*)
 TEMPLATE_FILES := $(wildcard lua/phub/app/command/new/*.in)
@@ -156,8 +156,8 @@ deps:
 
 # ---- compiling -----------------------------------------------------------------------------
 
-# A change of compiler or flags rebuilds, and so does deleting the application layer.
-BUILT_WITH = $(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK) $(LTO)$(if $(HAS_APP),, without app)
+# A change of compiler or flags rebuilds.
+BUILT_WITH = $(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK) $(LTO)
 $(B)/flags: FORCE | deps
 	@mkdir -p $(@D)
 	@echo '$(BUILT_WITH)' | cmp -s - $@ || echo '$(BUILT_WITH)' > $@
@@ -183,7 +183,10 @@ PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
 $(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
 
-$(foreach d,obj lto,$(B)/$(d)/lua/src/core.o): OWN_CFLAGS = $(if $(HAS_APP),-DLPH_HAS_APP)
+# The time of lua/src changes when its folder app is deleted or restored.
+ENTRY_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/core.o)
+$(ENTRY_OBJ): lua/src
+$(ENTRY_OBJ): OWN_CFLAGS = $(if $(HAS_APP),-DLPH_HAS_APP)
 
 GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/io/,new_files.o zones.o))
 $(GLIB_OBJ): OWN_CFLAGS = $(GLIB_CFLAGS)

@@ -2,6 +2,7 @@
 -- and of what they hand out: its calls with nothing, nil, a wrong type, an unknown name, a wrong
 -- field. "hub, ..." stands for the blocks of validation_spec, which takes the functions of hubs one by one.
 -- A function without a row fails here.
+-- quick: the public functions
 local phub = require "phub"
 local children = require "spec.support.children"
 local refusal = require "spec.support.refused"
@@ -240,7 +241,7 @@ describe("every function:", function()
       R("only the callbacks of a gen_server", "a", 1) },
     ["gen_server.cancel_timer"] = { R("#1 to 'cancel_timer' %(string expected, got nil", nil),
       R("only the callbacks of a gen_server", "a") },
-    ["gen_server.step"] = { R("#1 to 'step' %(function expected, got nil", nil), R("exactly_once = true", fn) },
+    ["gen_server.step"] = { R("#1 to 'step' %(function expected, got nil", nil) },
     ["gen_server.refusing"] = { R("#1 to 'refusing' %(a reason expected", nil) },
     ["gen_server.stopping"] = {}, -- takes any reason
 

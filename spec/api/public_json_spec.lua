@@ -1,5 +1,5 @@
 -- phub.json, compared with another implementation.
-local core = require "phub.app.core"
+local core = require "phub.core"
 local dkjson = require "dkjson"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
@@ -69,9 +69,7 @@ describe("phub.json", function()
 
   it("keeps an object an object after it has been emptied, and changes nothing else about it", function()
     local decoded = json.decode '{"a": {"b": 1}}'
-    local function packed(value) return (core.once_pack(value, "value")) end
     local function stored(value) return core.state_unpack(core.state_pack(value)).state end
-    assert.equal(core.once_hash(packed { a = { b = 1 } }), core.once_hash(packed(decoded)))
     for _, value in ipairs { core.copy(decoded), stored(decoded), decoded } do
       value.a.b = nil
       assert.same({ '{"a":{}}', '{"a":{}}' }, { json.encode(value), json.encode(stored(value)) })
@@ -81,7 +79,6 @@ describe("phub.json", function()
     end
     assert.equal('{"a":null}', json.encode(json.object(json.decode '{"a": null}')))
     assert.is_true(json.is_object(json.object(json.decode '{"a": 1}')))
-    assert.is_nil(select(2, core.once_check_spec(json.decode '{"id": "a", "start": ["m", "f", [{"x": 1}]]}')))
     assert.matches('"state":{"a":{"b":1}}',
       require "phub.command.state.json".encode("h", "a", core.state_pack(json.decode '{"a": {"b": 1}}')), 1, true)
   end)

@@ -1,5 +1,6 @@
 -- Links between hosts without certificates: what a relay on the path can read, and that it cannot turn TLS off.
 -- Needs root, for network namespaces.
+-- quick: encrypted links
 local cluster = require "spec.support.cluster"
 local dkjson = require "dkjson"
 local eventually = require "spec.support.eventually"
@@ -120,8 +121,8 @@ describe("a link between hosts", function()
     assert.equal(0, (command({ PHUB_TLS = "false" }, "status")))
     assert.is_true(has_passed "@command")
 
-    local args = { "run", "examples/deploy/house.lua", "--name", "off@10.77.0.2", "--listen", "10.77.0.2:7000",
-      "--join", net:address(1) }
+    local args = { "run", "spec/support/inspected_app.lua", "--name", "off@10.77.0.2",
+      "--listen", "10.77.0.2:7000", "--join", net:address(1) }
     table.insert(others, start_on(2, "lua/bin/phub", args, { PHUB_TLS = "false" }))
     eventually(function() return protection(a, { name = "off@10.77.0.2" }) == "clear", others[1].errors end, 20000)
   end)

@@ -39,7 +39,6 @@ describe("a hub on a node, with neither a storage nor storage = false,", functio
       'phub.start_children("h", { meters.plain "b", meters.durable "a" })',
       'phub.call("h", meters.durable "a", 1)',
       'phub.call("h", meters.durable "plain", 1)',
-      'phub.call("h", meters.durable "a", 1, { key = "k" })',
       'phub.cast("h", meters.durable "a", 1)',
       'phub.restart_child("h", meters.durable "plain")',
       'phub.start_link { hub_id = "static", child_specs = { meters.durable "a" } }',

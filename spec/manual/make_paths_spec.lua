@@ -19,7 +19,7 @@ describe("make", function()
   it("uses the folders of libraries that it is given, but not the system's", function()
     local out = sh [[make -n B=build/not-built INCLUDE_DIRS='/own/include /usr/local/include' \
       LIBRARY_DIRS='/own/lib /usr/local/lib' build/not-built/phub/core.so]]
-    assert.matches("%-isystem /own/include [^\n]*frames%.c", out)
+    assert.matches("%-isystem /own/include [^\n]*json%.c", out)
     assert.matches("-L/own/lib -Wl,-rpath,/own/lib ", out, 1, true)
     assert.matches("PKG_CONFIG_PATH='/own/lib/pkgconfig:", out, 1, true)
     assert.not_matches("%-isystem /usr/local", out)

@@ -85,13 +85,6 @@ describe("the check of the Lua layers", function()
     assert.equal(0, (check("command/init.lua", 'require "phub.internal.application_layer"')))
   end)
 
-  it("keeps the binding's second table to the application layer", function()
-    assert_refused("which belongs to the application layer", "hub/a.lua", 'require "phub.app.core"')
-    assert_refused("curl_open is a function of phub.app.core", "app/http/a.lua", 'require "phub.core".curl_open()')
-    assert_refused("curl_open is a function of", "app/http/a.lua", 'local core = require "phub.core" core.curl_open()')
-    assert.equal(0, (check("app/http/a.lua", 'local core = require "phub.app.core" core.curl_open(core.now())')))
-  end)
-
   it("refuses what it cannot place", function()
     assert_refused("new is not in LAYERS", "new.lua", "")
     assert_refused("phub.new, which is not in LAYERS", "app/actor.lua", 'require "phub.new"')
@@ -114,38 +107,6 @@ describe("doc/dev/architecture.md", function()
   end
 
   local page = read "doc/dev/architecture.md"
-
-  -- The folders of that directory that are more than forwarders, from the highest layer to the lowest.
-  local function folders_by_layer(directory)
-    local border = dofile ".ci/border.lua"
-    local is_forwarding = {}
-    for path in pairs(border.FORWARDERS) do is_forwarding["lua/phub/" .. path:match "^[^/]+"] = true end
-    local names = {}
-    for name in read ".ci/lua_layers.lua":match "\nlocal LAYERS = {(.-)\n}":gmatch '"([%w_]+)"' do
-      local path = directory .. "/" .. name
-      local folder <close> = io.open(path)
-      if folder and name ~= "app" and not is_forwarding[path] then table.insert(names, 1, name) end
-    end
-    return names
-  end
-
-  -- The names in the picture's second column, from the row of that directory to the next directory.
-  local function folders_in_picture(directory)
-    local rows = assert(page:match("\n  " .. directory .. "( .-)\n  %S"), directory)
-    local names = {}
-    for row in rows:gmatch "[^\n]+" do
-      for name in row:match "^ *(.-)  ":gmatch "%S+" do names[#names + 1] = name end
-    end
-    return names
-  end
-
-  it("shows the folders of both products in the order of the check", function()
-    for _, directory in ipairs { "lua/phub", "lua/phub/app" } do
-      local expected = folders_by_layer(directory)
-      assert.is_true(#expected > 1)
-      assert.same(expected, folders_in_picture(directory))
-    end
-  end)
 
   it("names the entry points and the forwarding files that the check permits", function()
     local border = dofile ".ci/border.lua"

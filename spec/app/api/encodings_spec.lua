@@ -1,4 +1,5 @@
--- The encodings of phub.crypto, against plain Lua and LuaSocket, and the dates of HTTP.
+-- The encodings in C, against plain Lua and LuaSocket.
+local core = require "phub.app.core"
 local crypto = require "phub.crypto"
 local dates = require "phub.app.http.dates"
 local mime = require "mime"
@@ -64,6 +65,15 @@ describe("with the seed " .. SEED, function()
       assert.is_true(accepted > ROUNDS // 20 and accepted < ROUNDS)
     end)
   end
+
+  it("percent_decode keeps and reports a % that begins no escape", function()
+    for _ = 1, ROUNDS do
+      local text = random_text():gsub("[0-2]", "%%")
+      local expected, escapes = text:gsub("%%(%x%x)", byte_of)
+      local bytes, is_well_formed = core.percent_decode(text)
+      assert(bytes == expected and is_well_formed == (escapes == select(2, text:gsub("%%", ""))), ("%q"):format(text))
+    end
+  end)
 end)
 
 describe("a large attachment", function()

@@ -25,6 +25,16 @@ describe("a program", function()
     assert.equal("1\t1\t1\t1\n", (run(BOTH)))
   end)
 
+  it("cannot begin to save by a call with a key, on a node without a storage", function()
+    local out = run [[
+      assert(start_node())
+      assert(phub.start_link { hub_id = "h" })
+      print(told(phub.call("h", meters.durable "a", 1, { key = "k" })))
+      print(phub.child_lookup("h", "a") or false) ]]
+    assert_refused(out)
+    assert.matches("\nfalse\n$", out)
+  end)
+
   it("cannot start actors on a node without a storage, unless it only observes", function()
     local code = [[
       assert(start_node())

@@ -1,4 +1,4 @@
--- The requests of lua/src/test/test_refused_addresses.c, in which localhost counts as link-local.
+-- The requests of lua/src/app/test/test_refused_addresses.c, in which localhost counts as link-local.
 package.path = "lua/?.lua;lua/?/init.lua;" .. package.path
 local phub = require "phub"
 local http = require "phub.http"

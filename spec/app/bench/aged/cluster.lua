@@ -15,7 +15,7 @@ local EXIT_AFTER_SIGTERM = 143
 local QUIET_CPU_SECONDS, QUIET_BYTES = 0.25, 2e6
 
 ---@class bench.aged_cluster
----@field nodes table[]  of spec.support.gateway
+---@field nodes table[]  of spec.app.support.gateway
 ---@field entry table  the node that clients call
 ---@field server? spec.postgres
 ---@field peak integer  the most resident bytes that a node has had since `reset_usage`

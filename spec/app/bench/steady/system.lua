@@ -10,7 +10,7 @@ local MOST_ATTEMPTS = 60
 local TICKS_PER_SECOND = 100 -- in /proc
 
 ---@class bench.system
----@field nodes table[]  of spec.support.gateway
+---@field nodes table[]  of spec.app.support.gateway
 ---@field servers spec.postgres[]  the primary first
 ---@field folders string[]  with the data of each node or server
 ---@field callers bench.callers
