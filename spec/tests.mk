@@ -1,8 +1,8 @@
 # The tests and the other checks. The Makefile includes this file; doc/dev/testing.md describes them.
 #
-#   make test [RUN=files]   C tests and the specs that need no browser and no other server
-#   make test-all           also the other specs     make lint     formatting, luacheck, types, layer rules
-#   make durations          stores the durations of the last runs, by which a new clone orders the files
+#   make test [RUN=files]   the quick suite: C tests and specs of each feature, without a browser or other servers
+#   make test-all           also the other tests     make lint     formatting, luacheck, types, layer rules
+#   make durations          stores the durations of the last runs, which order the files and select the quick ones
 #   make test ONLY=actor    the files whose paths contain one of these words
 #   make ctest specs        the two halves of test   make format   clang-format, in place
 #   make cppcheck           static analysis of the C sources
@@ -138,8 +138,8 @@ endif
 RUN ?= $(SELECTED)
 NOT_TESTS := $(filter-out $(wildcard $(filter %.c %.lua,$(RUN))),$(RUN))
 $(if $(NOT_TESTS),$(error RUN names C tests and specs, but these are no such files: $(NOT_TESTS)))
-NOT_QUICK = $(filter-out $(shell .ci/select quick $(RUN) $(SPEC)),$(RUN) $(SPEC))
-DEPS += $(if $(filter test test-all specs,$(GOALS)),$(if $(NOT_QUICK),test-all))
+NOT_STANDALONE = $(filter-out $(shell .ci/select standalone $(RUN) $(SPEC)),$(RUN) $(SPEC))
+DEPS += $(if $(filter test test-all specs,$(GOALS)),$(if $(NOT_STANDALONE),test-all))
 
 # With LTO, no other program can use the module's objects. The C tests and the linter then share those of the simulator.
 SHARED_B := $(if $(LTO),$(B:build/release%=build/checked%),$(B))
@@ -151,7 +151,7 @@ test-programs: all $(SHIM)
 c-programs: $(RUN_PROGRAMS)
 	@:
 
-FOOTER_quick := make test-all adds the tests with a browser, PostgreSQL or other servers, and the long ones.
+FOOTER_quick := make test-all adds the tests with a browser, PostgreSQL or other servers, and the costly ones.
 FOOTER_usual := .ci/run adds the linters, the sanitizers and the simulators, and make test PART=slow has the slowest files.
 # Builds on all cores, unless make was given -j.
 test-all: test

@@ -1,4 +1,5 @@
 -- The files of an archive, without nodes: differences, the choice of a point, damage and retention.
+-- quick: archives
 local append = require "phub.backup.archive.append"
 local backup_file = require "phub.backup.format.file"
 local catalog = require "phub.backup.archive.catalog"

@@ -1,4 +1,5 @@
 -- Hubs with the strategy `centralized_load_balancer`: busy nodes get fewer new children.
+-- quick: the load balancer
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local os_process = require "spec.support.os_process"

@@ -1,4 +1,5 @@
 -- `phub run`: programs as nodes.
+-- quick: phub run
 local http = require "socket.http"
 local socket = require "socket"
 local cluster = require "spec.support.cluster"

@@ -1,3 +1,4 @@
+-- quick: draining
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local here = require "spec.support.here"

@@ -1,4 +1,5 @@
 -- Nodes started at the same moment, each of which joins all the others, form one cluster.
+-- quick: the formation of a cluster
 local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local free_ports = require "spec.support.free_ports"

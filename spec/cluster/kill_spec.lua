@@ -1,5 +1,6 @@
 -- kill -9 of a node while an awaited start is under way: nothing is lost, doubled or left unsaid.
 -- timeout: 400
+-- quick: crashes of real nodes
 local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local os_process = require "spec.support.os_process"

@@ -1,3 +1,4 @@
+-- quick: leaving nodes
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local name_number = require "spec.support.name_number"

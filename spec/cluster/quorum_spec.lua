@@ -1,6 +1,7 @@
 -- skip: address thread (mostly waits for timeouts)
 -- Hubs that run children only with a quorum, on real nodes that are killed, stopped and cut off.
 -- timeout: 120
+-- quick: quorums
 local SLOWER = require "spec.support.slower"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"

@@ -1,5 +1,6 @@
 -- skip: thread (simulated nodes have no threads)
 -- Children with several instances on real nodes: how many there are, and which one is active.
+-- quick: replicas
 local cluster = require "spec.support.simulated"
 local eventually = require "spec.support.eventually"
 local os_process = require "spec.support.os_process"

@@ -1,4 +1,5 @@
 -- Hubs with a database, on simulated nodes: what each function does, and what happens when the database fails.
+-- quick: hubs with a database
 local testing = require "phub.testing"
 local phub = require "phub"
 

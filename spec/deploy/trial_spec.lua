@@ -1,4 +1,5 @@
 -- The cases of a restarted node's trial that the generated deploys do not reach, and what `phub status` says of them.
+-- quick: the trial of a release
 local command = require "spec.support.simulated_command"
 local testing = require "phub.testing"
 

@@ -1,4 +1,5 @@
 -- Backups and restores of durable children under the default strategies, beside partitions and crashes.
+-- quick: backups
 local testing = require "phub.testing"
 local books = require "spec.support.books"
 local folders = require "spec.support.folders"

@@ -1,4 +1,5 @@
 -- Saved states need a majority under the default strategies, and plain children do not.
+-- quick: majority quorums
 local phub = require "phub"
 local testing = require "phub.testing"
 local books = require "spec.support.books"

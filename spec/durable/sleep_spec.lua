@@ -1,4 +1,5 @@
 -- Durable children with sleep_after, on simulated nodes.
+-- quick: sleeping children
 local folders = require "spec.support.folders"
 local phub = require "phub"
 local sleeper = require "spec.support.sleeper"

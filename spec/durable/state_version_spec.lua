@@ -1,4 +1,5 @@
 -- state_version and migrate_state, through deploys, rollbacks and partitions.
+-- quick: versions of states
 local testing = require "phub.testing"
 local phub = require "phub"
 local folders = require "spec.support.folders"

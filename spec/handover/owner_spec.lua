@@ -1,4 +1,5 @@
 -- The owner of a state keeps it through refusals, and reports its loss at a limit. Also the hooks of a handover.
+-- quick: handovers
 local on = require "spec.handover.on"
 local phub = require "phub"
 local testing = require "phub.testing"

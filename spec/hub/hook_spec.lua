@@ -1,4 +1,5 @@
 -- Hooks on one node: who is called, when, and with what. (Nodes that join and leave: spec/cluster/hook_spec.lua.)
+-- quick: hooks
 local phub = require "phub"
 local process = require "phub.process"
 local children = require "spec.support.children"

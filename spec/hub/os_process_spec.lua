@@ -1,4 +1,5 @@
 -- phub.os_process: programs as children of a hub.
+-- quick: OS processes
 local phub = require "phub"
 local inside = require "spec.support.inside"
 local eventually = require "spec.support.eventually"

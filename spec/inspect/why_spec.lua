@@ -1,5 +1,6 @@
 -- What `phub why` says in simulated clusters, against what the children themselves have noted.
 -- PHUB_SPEC_FULL=1: with 300 seeds.
+-- quick: phub why
 local testing = require "phub.testing"
 local phub = require "phub"
 

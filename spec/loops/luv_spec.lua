@@ -1,4 +1,5 @@
 -- phub.luv: luv's functions in processes.
+-- quick: phub.luv
 local phub = require "phub"
 local uv = require "phub.luv"
 local inside = require "spec.support.inside"

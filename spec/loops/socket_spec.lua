@@ -1,4 +1,5 @@
 -- phub.socket: luasocket's functions and methods, and what is built on them.
+-- quick: sockets
 local phub = require "phub"
 local socket = require "phub.socket"
 local certificates = require "spec.support.certificates"

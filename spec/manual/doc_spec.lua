@@ -1,4 +1,5 @@
 -- Each block of Lua in the manual's pages about hubs is run as a script, and prints what stands behind its arrows.
+-- quick: the examples for hubs
 
 local fixture = assert(loadfile("spec/manual/doc_fixture.lua", "t", _ENV))()
 local lines = fixture.lines

@@ -1,4 +1,5 @@
 -- skip: valgrind (a cluster's heartbeats would be late); also: thread
+-- quick: nodes
 local phub = require "phub"
 local process = require "phub.process"
 local node = require "phub.node"

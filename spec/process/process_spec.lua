@@ -1,4 +1,5 @@
 -- also: thread
+-- quick: processes
 local phub = require "phub"
 local gen_server = require "phub.gen_server"
 local process = require "phub.process"

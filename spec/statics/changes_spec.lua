@@ -1,5 +1,6 @@
 -- skip: valgrind (simulated clusters take too long)
 -- Changes of child_specs without a version: the cases that histories_spec.lua does not generate.
+-- quick: static children
 local phub = require "phub"
 local testing = require "phub.testing"
 local world = require "spec.statics.world"

@@ -119,6 +119,26 @@ describe("the test runner", function()
     end
   end)
 
+  it("leaves a costly file to `extra`, unless it stands for a feature, and runs it without ASan too", function()
+    os_process.sh(("cd %s && mkdir -p .ci spec/hub && cp $OLDPWD/.ci/select .ci/"):format(dir))
+    for name in ("cheap costly new"):gmatch "%S+" do write("spec/hub/" .. name, "") end
+    write("spec/hub/feature", "-- quick: hooks\n")
+    write("spec/durations.txt", "9.0 0.9 spec/hub/cheap\n1.0 1.0 spec/hub/costly\n9.0 9.0 spec/hub/feature\n")
+    for part, files in pairs {
+      quick = "cheap feature new", extra = "costly", ["extra-rest"] = "costly", standalone = "cheap costly feature new",
+    } do
+      local _, out = os_process.sh(("cd %s && .ci/select %s spec/hub/* | xargs basename -a | xargs"):format(dir, part))
+      assert.equal(files .. "\n", out)
+    end
+  end)
+
+  it("has a quick suite whose stored CPU times add up to less than five minutes", function()
+    local stored, seconds = dofile ".ci/durations.lua".read "spec/durations.txt", 0
+    local _, out = os_process.sh "find core lua spec -name 'test_*.c' -o -name '*_spec.lua' | xargs .ci/select quick"
+    for path in out:gmatch "%S+" do seconds = seconds + (stored[path] and stored[path].cpu or 0) end
+    assert.is_true(seconds > 0 and seconds < 300, seconds)
+  end)
+
   it("lets every testing.seeds begin with the run's seed", function()
     local file = write("a_spec.lua", [[it("has the seed", function() assert(os.getenv "PHUB_FIRST_SEED" == "77") end)]])
     assert.equal(0, run_with({ PHUB_SPEC_SEED = "77" }, file))
@@ -184,7 +204,7 @@ describe("the test runner", function()
     os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/"):format(dir))
     local fake = '#!/bin/sh\necho "ran $* with seed <$PHUB_SPEC_SEED>"'
     for name in ("make chrt lua5.4"):gmatch "%S+" do write(name, fake) end
-    for name in ("deb debian deps lua55 musl postgres-versions"):gmatch "%S+" do write(".ci/" .. name, fake) end
+    for name in ("deb debian deps hubs-only lua55 musl postgres-versions"):gmatch "%S+" do write(".ci/" .. name, fake) end
     local command = ("chmod -R +x %s; unset PHUB_SPEC_SEED; PATH=%s:$PATH %s/.ci/run"):format(dir, dir, dir)
     assert.matches("\nran test with seed <>\n", (select(2, os_process.sh(command, 120000))))
     local result, out = os_process.sh(command .. " all", 120000)

@@ -18,6 +18,11 @@ local FILES = {
   [PAGE] = "",
   ["core/hub.c"] = "",
   ["lua/phub/init.lua"] = "",
+  ["lua/phub/app/init.lua"] = "",
+  ["lua/src/app/app.c"] = "",
+  ["spec/app/bank.lua"] = "",
+  ["spec/app/bank_spec.lua"] = "",
+  [".ci/hubs-only"] = "#!/bin/sh\n",
   ["examples/shop/shop_spec.lua"] = "",
   ["spec/support/recipe.lua"] = READS_PAGE,
   ["spec/upgrade/zones.lua"] = READS_PAGE,
@@ -63,7 +68,7 @@ describe(".ci/run", function()
   before_each(function()
     dir = folders.new()
     local _, root = os_process.sh "pwd"
-    must "mkdir -p .ci bin core doc examples/shop lua/phub spec/a spec/support spec/upgrade"
+    must "mkdir -p .ci bin core doc examples/shop lua/phub/app lua/src/app spec/a spec/app spec/support spec/upgrade"
     for path, text in pairs(FILES) do folders.write(dir .. "/" .. path, text) end
     must(("(cd '%s/.ci' && cp run affected select \"$OLDPWD/.ci\")"):format(root:match "[^\n]+"))
     must("chmod +x .ci/* bin/* && git init -q . && " .. COMMIT)
@@ -116,7 +121,22 @@ describe(".ci/run", function()
     assert.equal("spec/a/slow_spec.lua", specs_run())
   end)
 
+  for _, path in ipairs { "lua/phub/app/init.lua", "lua/src/app/app.c", "spec/app/bank.lua" } do
+    it("runs no spec of hubs after a change of " .. path .. ", unless that spec has changed too", function()
+      change(path, "spec/app/bank_spec.lua")
+      assert.equal("asan-build hubs-only sim plain moves", (select(2, plan())))
+      local out = must ".ci/run since HEAD"
+      for _, goal in ipairs { "test", "test PART=extra-rest", "check-asan PART=native" } do
+        assert.matches(("\nran make %s ONLY=/app/\n"):format(goal), out, 1, true)
+      end
+      assert.not_matches("RUN=", out)
+      change "spec/a/plain_spec.lua"
+      assert.equal("spec/a/plain_spec.lua", specs_run())
+    end)
+  end
+
   for what, command in pairs {
+    ["a change of the application layer's C"] = "echo >>lua/src/app/app.c",
     ["a change of C"] = "echo >>core/hub.c",
     ["a change of a helper"] = "echo >>spec/support/recipe.lua",
     ["a new file with an unusual name"] = "touch 'core/größe 2.c'",

@@ -1,4 +1,5 @@
 -- phub.testing: a user's program in a simulated cluster.
+-- quick: test clusters
 local testing = require "phub.testing"
 local phub = require "phub"
 local eventually = require "spec.support.eventually"

@@ -1,3 +1,4 @@
+/* quick: hubs */
 /* skip: valgrind (too slow there) */
 /* One hub on one to five simulated nodes: starts, stops, failures of nodes and links. */
 #include "hubsim.h"

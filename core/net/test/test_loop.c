@@ -1,3 +1,4 @@
+/* quick: the event loop */
 /* The loop: who runs it when, waking, waiting, signals, and that nothing is left of it. */
 /* alone: measures how soon two threads hand the loop to each other */
 #include <setjmp.h>

@@ -1,3 +1,4 @@
+/* quick: TCP */
 /* The TCP transport over loopback, one loop being both sides. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,3 +1,4 @@
+/* quick: TLS */
 /* TLS over the simulated network: what passes, what is refused, and what a thief on the way sees.
  */
 #include <malloc.h>

@@ -1,3 +1,4 @@
+/* quick: the stored format */
 /* Storage format 3, and the conversion to it, compared with a plain table of records. */
 #include <setjmp.h>
 #include <signal.h>

@@ -1,3 +1,4 @@
+/* quick: the binding */
 /* What cannot be tested from Lua: forks, and Lua's memory running out at any point. */
 #include <lauxlib.h>
 #include <lualib.h>

@@ -1,4 +1,5 @@
 -- Methods, refusals, timers and replays of actors, on one simulated node with a storage.
+-- quick: actors
 local testing = require "phub.testing"
 local os_process = require "spec.support.os_process"
 local phub = require "phub"

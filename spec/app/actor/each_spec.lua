@@ -1,5 +1,6 @@
 -- skip: thread valgrind (a real node)
 -- What `phub each` makes of its command line, and what it leaves behind.
+-- quick: phub each
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.app.support.gateway"

@@ -1,4 +1,5 @@
 -- Stale rows leave a directory in several small transactions.
+-- quick: erasure
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"

@@ -1,6 +1,7 @@
 -- The option `history`, and cluster:history.
 --
 -- PHUB_SPEC_SEEDS=n: the number of runs with faults for each storage, from PHUB_SPEC_SEED on.
+-- quick: the history of an actor
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local gateway = require "spec.app.support.gateway"

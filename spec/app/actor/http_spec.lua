@@ -1,4 +1,5 @@
 -- phub.http against servers on the loopback interface.
+-- quick: outgoing requests
 local phub = require "phub"
 local certificates = require "spec.support.certificates"
 local folders = require "spec.support.folders"

@@ -1,4 +1,5 @@
 -- actor.limit on simulated nodes. limits_model_spec.lua adds random faults, and cancels_spec.lua cancels.
+-- quick: limiters
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local http = require "phub.http"

@@ -1,4 +1,5 @@
 -- Which answer and which Idempotency-Key a request gets in a replay.
+-- quick: durable requests
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local http = require "phub.http"

@@ -1,4 +1,5 @@
 -- actor.rows: what the model in rows_model_spec.lua does not cover.
+-- quick: rows
 local actor = require "phub.actor"
 local core = require "phub.core"
 local folders = require "spec.support.folders"

@@ -1,4 +1,5 @@
 -- actor.every and actor.on_start, on simulated nodes.
+-- quick: schedules
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local json = require "phub.json"

@@ -1,4 +1,5 @@
 -- Streamed requests in methods, on simulated nodes: what is recorded, and what a replay passes to on_line.
+-- quick: streams
 local actor = require "phub.actor"
 local core = require "phub.core"
 local folders = require "spec.support.folders"

@@ -1,4 +1,5 @@
 -- `phub tail`, `phub history` and the metrics of actors, on real nodes.
+-- quick: phub tail
 local json = require "dkjson"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

@@ -1,4 +1,5 @@
 -- The nodes' side of `phub tail`, with readers that are slow or gone.
+-- quick: taps
 local actor = require "phub.actor"
 local ask = require "phub.peer.ask"
 local testing = require "phub.testing"

@@ -1,4 +1,5 @@
 -- Tasks, maps and durable sleeps on one simulated node. tasks_model_spec.lua adds several nodes and random faults.
+-- quick: tasks
 local actor = require "phub.actor"
 local core = require "phub.core"
 local folders = require "spec.support.folders"

@@ -1,4 +1,5 @@
 -- Traces on simulated nodes. spec/app/gateway/tracing_spec.lua has a real node and a real collector.
+-- quick: tracing
 local actor = require "phub.actor"
 local headers = require "phub.app.trace.headers"
 local new_collector = require "spec.app.support.collector"

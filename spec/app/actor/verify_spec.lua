@@ -1,5 +1,6 @@
 -- skip: thread valgrind (real nodes)
 -- The command `phub verify`.
+-- quick: phub verify
 local json = require "phub.json"
 local damaged = require "spec.app.support.damaged"
 local eventually = require "spec.support.eventually"

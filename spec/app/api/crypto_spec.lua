@@ -1,5 +1,6 @@
 -- also: thread
 -- phub.crypto, with the test vectors of FIPS 180 and 202, and of RFC 1321, 2202, 4231, 4648 and 7914.
+-- quick: phub.crypto
 local phub = require "phub"
 local core = require "phub.core"
 local crypto = require "phub.crypto"

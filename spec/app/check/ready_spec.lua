@@ -1,4 +1,5 @@
 -- skip: thread valgrind (real nodes)
+-- quick: phub check
 local dkjson = require "dkjson"
 local eventually = require "spec.support.eventually"
 local gateway = require "spec.app.support.gateway"

@@ -1,4 +1,5 @@
 -- The trial of a release that declares other actor types.
+-- quick: deploys of actors
 local command = require "spec.support.simulated_command"
 local folders = require "spec.support.folders"
 local testing = require "phub.testing"

@@ -1,4 +1,5 @@
 -- `phub find`, and `phub state migrate` with a directory.
+-- quick: finds
 local cluster = require "spec.support.cluster"
 local folders = require "spec.support.folders"
 local items = require "spec.app.support.items"

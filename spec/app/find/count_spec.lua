@@ -1,4 +1,5 @@
 -- Type.count on simulated nodes. faults_spec.lua and postgres_spec.lua judge counts beside their pages.
+-- quick: counts
 local folders = require "spec.support.folders"
 local items = require "spec.app.support.items"
 local testing = require "phub.testing"

@@ -1,4 +1,5 @@
 -- actor.emit and its way to the watchers, on simulated nodes.
+-- quick: events
 local core = require "phub.app.core"
 local phub = require "phub"
 local testing = require "phub.testing"

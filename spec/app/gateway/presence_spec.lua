@@ -1,4 +1,5 @@
 -- The option `presence`, on simulated nodes.
+-- quick: presence
 local core = require "phub.core"
 local folders = require "spec.support.folders"
 local hidden_actors = require "spec.app.support.hidden_actors"

@@ -1,4 +1,5 @@
 -- Readers behind a gateway: one user's share of those that take long, their timeout, and their results as JSON.
+-- quick: live queries
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.app.support.gateway"

@@ -1,4 +1,5 @@
 -- gateway.route on real nodes.
+-- quick: routes
 local dkjson = require "dkjson"
 local hmac = require "openssl.hmac"
 local eventually = require "spec.support.eventually"

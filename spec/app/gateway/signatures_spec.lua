@@ -1,4 +1,5 @@
 -- Lists, records and maps in signatures, and the types of results and views.
+-- quick: signatures
 local gateway = require "spec.app.support.gateway"
 local json = require "phub.json"
 local shapes = require "phub.internal.shapes"

@@ -1,4 +1,5 @@
 -- node:request of phub.testing.
+-- quick: tests of gateways
 local crypto = require "phub.crypto"
 local json = require "phub.json"
 local testing = require "phub.testing"

@@ -1,4 +1,5 @@
 -- Live views.
+-- quick: views
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.app.support.gateway"

@@ -1,4 +1,5 @@
 -- The messages of /_socket: tokens, calls and watches.
+-- quick: WebSockets
 local eventually = require "spec.support.eventually"
 local gateway = require "spec.app.support.gateway"
 local websocket = require "spec.app.support.websocket"

@@ -1,4 +1,5 @@
 -- Idempotency keys, mostly on durable children without exactly_once.
+-- quick: idempotency keys
 local once = require "spec.support.once"
 local core = require "phub.app.core"
 local phub = require "phub"

@@ -1,4 +1,5 @@
 -- What a move and a leaving node wait for: a step to its end, a call for `shutdown`, and a suspended child not at all.
+-- quick: moves of journals
 local once = require "spec.support.once"
 local core = require "phub.core"
 local folders = require "spec.support.folders"

@@ -1,5 +1,6 @@
 -- What a callback may do, by the table in "Writing callbacks", each with a crash before its commit; and replays on
 -- changed code. rules_spec.lua has calls, casts, held sends and noreply, and stops_spec.lua has starts and stops.
+-- quick: replays
 local once = require "spec.support.once"
 local core = require "phub.app.core"
 local phub = require "phub"

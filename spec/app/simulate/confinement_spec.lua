@@ -1,4 +1,5 @@
 -- Indirect ways to the real world, and to its clock.
+-- quick: phub simulate
 local folders = require "spec.support.folders"
 local Run = require "phub.app.testing.simulation.run"
 local support = require "spec.app.simulate.support"

@@ -1,4 +1,5 @@
 -- What the journal makes of reads and transactions, on simulated nodes.
+-- quick: SQL
 local actor = require "phub.actor"
 local new_collector = require "spec.app.support.collector"
 local scripted = require "spec.app.sql.scripted"

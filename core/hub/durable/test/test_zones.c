@@ -1,3 +1,4 @@
+/* quick: zones */
 /* Pairs span two zones, and a cluster survives the loss of one. A layout has a letter for the zone
  * of each node, or '-'. PHUB_ZONE_SEEDS=n runs more seeds, from PHUB_SPEC_SEED on. */
 #include "hub/test/hubsim.h"

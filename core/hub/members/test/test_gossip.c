@@ -1,3 +1,4 @@
+/* quick: gossip */
 /* skip: valgrind (too slow there) */
 /* What gossip sends: never more than a few times what pubsub does. */
 #include "hub/test/hubsim.h"

@@ -1,3 +1,4 @@
+/* quick: observers */
 /* Members that run no children: they see and ask for everything, and nobody depends on them. */
 #include "hub/test/counters.h"
 #include "hub/test/sides.h"

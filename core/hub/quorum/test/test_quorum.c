@@ -1,3 +1,4 @@
+/* quick: quorums */
 /* skip: valgrind (too slow there) */
 /* Hubs that run children only with a quorum: cut apart, paused, crashed, healed. */
 #include "hub/test/sides.h"

@@ -1,3 +1,4 @@
+/* quick: storages */
 /* Hubs with storages, where random histories (spec/core/sim/outages.c) do not get. */
 #include "hub/durable/paxos/writer.h"
 #include "hub/test/hubsim.h"

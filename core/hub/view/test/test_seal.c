@@ -1,3 +1,4 @@
+/* quick: seals */
 /* A node whose Lua stands still holds nobody up: the others go on without it, and it comes back. */
 #include "hub/test/hubsim.h"
 
