@@ -204,7 +204,9 @@ describe("the test runner", function()
     os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/"):format(dir))
     local fake = '#!/bin/sh\necho "ran $* with seed <$PHUB_SPEC_SEED>"'
     for name in ("make chrt lua5.4"):gmatch "%S+" do write(name, fake) end
-    for name in ("deb debian deps hubs-only lua55 musl postgres-versions"):gmatch "%S+" do write(".ci/" .. name, fake) end
+    for name in ("deb debian deps hubs-only lua55 musl postgres-versions"):gmatch "%S+" do
+      write(".ci/" .. name, fake)
+    end
     local command = ("chmod -R +x %s; unset PHUB_SPEC_SEED; PATH=%s:$PATH %s/.ci/run"):format(dir, dir, dir)
     assert.matches("\nran test with seed <>\n", (select(2, os_process.sh(command, 120000))))
     local result, out = os_process.sh(command .. " all", 120000)

@@ -1,4 +1,5 @@
 -- The texts of phub.json, which journals compare.
+local core = require "phub.app.core"
 local os_process = require "spec.support.os_process"
 local json = require "phub".json
 

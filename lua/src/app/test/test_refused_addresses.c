@@ -34,7 +34,8 @@ static void run(const char *test) {
   luaL_openlibs(L);
   luaL_requiref(L, "phub.core", luaopen_phub_core, 0);
   lua_register(L, "use_proxy", use_proxy);
-  if (luaL_loadfile(L, "spec/app/support/refused_addresses.lua")) fail_msg("%s", lua_tostring(L, -1));
+  if (luaL_loadfile(L, "spec/app/support/refused_addresses.lua"))
+    fail_msg("%s", lua_tostring(L, -1));
   lua_pushstring(L, test);
   if (lua_pcall(L, 1, 0, 0)) fail_msg("%s", luaL_tolstring(L, -1, NULL));
   lua_close(L);
