@@ -22,7 +22,7 @@ end
 
 -- What it is, and the wrong code in the place of the right one.
 local FAULTS = {
-  { "the state stays behind", "{ handover = true }", "{}" },
+  { "the state stays behind", "{ handover = true }", "{ handover = false }" },
   { "the state is thrown away at the new place", "  return state\nend\n\nlocal spec",
     "  return till.init()\nend\n\nlocal spec" },
   { "after a cut the orders of one side are forgotten", "function till.alter_handover_state(state, other)",
