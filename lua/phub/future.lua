@@ -145,7 +145,8 @@ function Future:cancel()
   local job = self.job
   if job then return async.cancel(job) end
   if self.state then return false end
-  error("only a future of future.async or node.async has work to cancel: complete another one with :reject", 2)
+  local reason = "only a future of future.async or node.async has work to cancel: complete another one with :reject"
+  error(("bad argument #1 to 'cancel' (%s)"):format(reason), 2)
 end
 
 function Future:__close()
