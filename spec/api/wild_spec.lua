@@ -71,12 +71,16 @@ local function is_error(err)
   return type(err) == "table" and type(err.code) == "string" and type(err.message) == "string"
 end
 
+local WITHOUT_APP = "this build of phub has no exactly_once and no idempotency keys"
+
 -- nil when the outcome is one that may be
 local function judge(ok, first, second)
   if ok then
     if first == nil and type(second) == "table" and not is_error(second) and second[1] ~= "error" then
       return "nil and a table that is no error"
     end
+  elseif first == WITHOUT_APP then
+    return nil
   elseif first ~= OWN and not is_error(first) and not tostring(first):find "bad argument #%d to '" then
     return "raised " .. tostring(first)
   end

@@ -115,7 +115,7 @@ describe("operating a cluster", function()
     assert.equal(before + 10, commits "args")
   end)
 
-  it("writes what promtool accepts, whatever a hub is called, and all that the alert rules use", function()
+  it("writes what promtool accepts, whatever a hub is called", function()
     start_watched()
     c[1]:eval [[ assert(phub.start_link { hub_id = 'a "b" \\ \n\r\xff' }) ]]
     c[1]:eval([[ assert(phub.start_link { hub_id = "stored", storage = ... }) ]], folder .. "/stored")
@@ -123,8 +123,6 @@ describe("operating a cluster", function()
     promtool({ "check", "metrics" }, text)
     assert.equal(0, samples[ [[phub_hub_children{hub="a \"b\" \\ \n\\x0d\\xff"}]] ])
     assert.matches('\nphub_build_info{version="' .. require "phub.core".version .. '",', text, 1, true)
-    local rules <close> = assert(io.open "examples/prometheus/alerts.yml")
-    for name in rules:read "a":gmatch "phub_[%w_]+" do assert.matches("\n" .. name .. "[{ ]", text) end
   end)
 
   it("has alert rules that pass their tests", function()

@@ -271,7 +271,6 @@ describe("PostgreSQL as a storage", function()
     for i = 1, 3 do node:eval(ADD, "s" .. i, 1000) end
     await_ids(node, "")
     assert.equal("hub h: s1 is asleep in the database until its next message\n", command(0, "why", "s1"))
-    assert.matches("neither a suspended callback", command(1, "abandon", "s1"))
     assert.matches("is not meant to run", command(1, "why", "s4"))
     local line = command(0, "state", "get", "s1")
     assert.equal(1, json.decode(line).state.n)

@@ -18,6 +18,11 @@ local START = [[
   if not started then return err.code, tostring(err) end
   return "ok" ]]
 
+local ADD = [[
+  local id, sleep_after = ...
+  local spec = { id = id, start = { "spec.support.counter", "start" }, durable = true, sleep_after = sleep_after }
+  return assert(phub.call("h", spec, "add", 60000)) ]]
+
 local IDS = [[
   local ids = {}
   for id in pairs(phub.process_list "h") do ids[#ids + 1] = id end
@@ -62,6 +67,13 @@ describe("PostgreSQL as a storage", function()
   after_each(function()
     c:leave()
     folders.remove()
+  end)
+
+  it("has nothing to abandon in a sleeper without a journal", function()
+    local node = boot((new_database()))
+    node:eval(ADD, "s1", 1000)
+    await_ids(node, "")
+    assert.matches("neither a suspended callback", command(1, "abandon", "s1"))
   end)
 
   it("shows a deleted actor that stays for its keys as nil in phub.states, and not in phub.fields", function()
