@@ -356,6 +356,7 @@ static void one(uint64_t seed, int kinds) {
   hs *s = hs_new(5000 + seed * 4 + (uint64_t)kinds);
   history h = {
       .s = s, .e = calloc(OPS, sizeof *h.e), .cuts = (kinds & 1) != 0, .ends = (kinds & 2) != 0};
+  hs_strategy(s, PH_MIGRATION, "cold_swap max_defer_time=2000"); /* for the temporary children */
   hs_form(s, 3);
   hs_options.check_existing = false;
   for (int i = 0; i < 3; i++) h.joined[i] = true;

@@ -188,7 +188,7 @@ static void check(world *w) {
 static void start(world *w, int node) {
   for (int part = 0; part < 2; part++) {
     hs_op o;
-    const char *restart = part ? "temporary" : "permanent";
+    const char *restart = part ? "transient" : "permanent";
     assert_int_equal(hs_start(&w->s, node, &o, part * IDS / 2, IDS / 2, "ok", restart), 0);
     hs_op_wait(&w->s, &o, 30000);
     hs_op_end(&o);
@@ -225,9 +225,10 @@ static void nodes_come_and_go(void **state) {
     check(w);
     check_moves(w);
     hs_kill_child(&w->s, 3, "oops");
-    hs_kill_child(&w->s, IDS - 1, "oops"); /* for good */
+    hs_kill_child(&w->s, IDS - 1, "shutdown"); /* for good */
     hs_crash(&w->s, 1);
     check(w);
+    assert_int_equal(w->s.runs[IDS - 1], 0);
     hs_cut(&w->s, 0, 2, true);
     hs_cut(&w->s, 3, 2, true);
     hs_ms(&w->s, 30000);

@@ -191,6 +191,7 @@ static void a_stop_of_an_earlier_view_ends_nothing(void **state) {
   s->hb_timeout = 2000;
   hs_mirror(s, true);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
+  hs_strategy(s, PH_MIGRATION, "cold_swap max_defer_time=1000"); /* for the temporary children */
   hs_form(s, 3);
   assert_int_equal(hs_start(s, 0, &o, 0, IDS, "ok", "temporary"), 0);
   hs_op_wait(s, &o, 10000);
