@@ -1,5 +1,5 @@
-/* The uptime beside bad disks, while nothing else is written. spec/app/once/key_age_spec.lua has the
- * other faults. */
+/* The uptime beside bad disks, while nothing else is written. spec/app/once/key_age_spec.lua has
+ * the other faults. */
 #include "scenario.h"
 
 enum { MINUTE_MS = 60000, MOST_OF_IT = 45000 };
