@@ -41,6 +41,8 @@ local NEVER_RAN = { not_found = true, no_child = true, key_reused = true } -- am
 local MIN_TIME_SHARE = 0.1 -- of the timeout, which `allow` leaves to the call
 local FROM_BACKEND = { kind = "backend", takes_json = true }
 
+local now = core.now
+
 --- Replaces the client's key by the form in which actors store it.
 ---@param wanted phub.gateway.call
 ---@param sub? string
@@ -72,7 +74,7 @@ local function message_of(wanted)
   local plan = wanted.plan
   local named, problem = wanted.decode(wanted.body, plan.params)
   if not named then return nil, problem end
-  local message = { plan.method, n = 1 }
+  local message = { plan.method, n = 1, caller = nil } -- room for the caller or the origin
   problem = signature.append(plan.params, named, message)
   if problem then return nil, problem end
   for i = 2, message.n do
@@ -144,7 +146,7 @@ end
 ---@param wanted phub.gateway.call
 ---@return phub.gateway.failure?
 local function authorize(caller, wanted)
-  local plan, timeout, began = wanted.plan, wanted.timeout, core.now()
+  local plan, timeout, began = wanted.plan, wanted.timeout, now()
   local limit = (1 - MIN_TIME_SHARE) * timeout
   local denial
   if plan.def.allow_takes_state then
@@ -152,7 +154,7 @@ local function authorize(caller, wanted)
   else
     denial = permission.check_without_state(caller, limit, plan.def, wanted.name, plan.method)
   end
-  local spent = core.now() - began
+  local spent = now() - began
   if spent < 1 then return denial end
   wanted.timeout = math.max(timeout - spent, MIN_TIME_SHARE * timeout)
   wanted.ttl = wanted.ttl and call.TTL_SHARE * wanted.timeout

@@ -16,6 +16,7 @@ local MAX_NAME = registry.MAX_NAME
 local BAD_NAME = failure.bad_request(("an actor's name has 1 to %d bytes"):format(MAX_NAME))
 local SLOT_MS = 10 -- for which `allow` may keep a read slot
 
+local now = core.now
 local traceback, type, xpcall = debug.traceback, type, xpcall
 local getmetatable, next, setmetatable = getmetatable, next, setmetatable
 
@@ -26,7 +27,7 @@ local has_flat_claims = setmetatable({}, { __mode = "k" }) ---@type table<phub.g
 ---@return phub.gateway.user?
 function permission.copy_of(user)
   if not user then return nil end
-  local copy = {}
+  local copy = { sub = nil, exp = nil, iat = nil, iss = nil } -- room for the usual claims
   if has_flat_claims[user] then
     for name, value in next, user do copy[name] = value end
   else
@@ -90,7 +91,7 @@ end
 function permission.check_without_state(caller, timeout, def, name, action)
   local user = not def.allow_takes_state and caller.user or nil
   if not user then return permission.check(nil, def, name, action) end
-  local pid = watchdog.begin_limit(caller, timeout, undecided.overdue, def)
+  local pid = watchdog.begin_limit(caller, now() + timeout, undecided.overdue, def)
   local denial = permission.check(user, def, name, action)
   watchdog.end_limit(pid)
   return denial
@@ -122,7 +123,7 @@ function permission.check_in_read(caller, def, name, action, read)
   local _ <close> = setmetatable({ pid = pid }, Check)
   if done:await(SLOT_MS) then return denial end
   admission.leave_read_slot(caller.lease, #(read.packed or ""))
-  if done:await(math.max(read.deadline - core.now(), 0)) then return denial end
+  if done:await(math.max(read.deadline - now(), 0)) then return denial end
   return undecided.overdue(def)
 end
 
@@ -133,7 +134,7 @@ end
 ---@param action string
 ---@return phub.gateway.failure?
 local function read_and_check(timeout, caller, def, name, action)
-  local deadline, state = core.now() + timeout, nil
+  local deadline, state = now() + timeout, nil
   local packed, err = states.fetch(def, name, timeout)
   if not err then state, err = turns.run(caller.lease.account, states.decode, def, name, packed) end
   if not err then

@@ -39,8 +39,8 @@ end
 ---@param secrets string[]
 ---@return boolean
 local function is_signed(parts, secrets)
-  for _, secret in ipairs(secrets) do
-    if core.equals_secret(parts.signature, signature_of(parts.signed, secret)) then return true end
+  for i = 1, #secrets do
+    if core.equals_secret(parts.signature, signature_of(parts.signed, secrets[i])) then return true end
   end
   return false
 end

@@ -14,6 +14,8 @@ local NEEDS_SECRET = "without a secret the gateway is for development, and this 
   "start the node with PHUB_GATEWAY_SECRET set to the output of `openssl rand -hex 32`"
 local IN_DEVELOPMENT = "this gateway runs with --dev, and this request %s. To serve others, start the node without it"
 
+local now = core.now
+
 local last_valid_host ---@type string?
 
 -- A page of another site can send requests to localhost, or have its own name resolve to 127.0.0.1. A proxy would make
@@ -74,10 +76,10 @@ function access.authenticate(request, config, url_token)
   if not text then return response.error(401, "unauthorized", "the header Authorization: Bearer TOKEN is required") end
   for i = 1, #config.secrets do is_backend = is_backend or core.equals_secret(bearer or "", config.secrets[i]) end
   if not is_backend then
-    local began = core.now()
+    local began = now()
     local least = MIN_TIME_SHARE * config.timeout
     request.user, problem, is_temporary = token.verify(text, config, core.wall() / 1000, config.timeout - least)
-    local spent = core.now() - began
+    local spent = now() - began
     if spent >= MIN_WAIT_MS then request.timeout = math.max(config.timeout - spent, least) end
   end
   if problem then return is_temporary and response.busy(problem) or response.error(401, "unauthorized", problem) end

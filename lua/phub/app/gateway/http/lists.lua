@@ -140,7 +140,7 @@ function lists.get(request, config, type_name, list_name)
   args.after, args.limit = nil, nil
   local timeout = request.timeout or config.timeout
   local deadline = core.now() + timeout
-  local pid = watchdog.begin_limit(request, timeout, overdue, def)
+  local pid = watchdog.begin_limit(request, core.now() + timeout, overdue, def)
   local ok, wanted, claim = xpcall(query_of, debug.traceback, list, request.user, args)
   watchdog.end_limit(pid)
   if not ok then

@@ -202,7 +202,8 @@ local function count_reply(lease, plan, key, outcome)
   if type(outcome) == "table" then outcome = core.state_pack(outcome) end
   local bytes = type(outcome) == "string" and #outcome or 0
   if key then stored_keys.count(lease, key, bytes) end
-  local expected = math.max(bytes, expected_reply(account, plan) // 2)
+  local expected = bytes
+  if account.reply_bytes then expected = math.max(bytes, expected_reply(account, plan) // 2) end
   if expected > stored_keys.SMALL_REPLY then
     account.reply_bytes = account.reply_bytes or {}
     account.reply_bytes[plan] = expected

@@ -42,12 +42,19 @@ local function release_at(due)
   end
 end
 
+---@param lifetime number
+---@return number  ms between two batches
+local function step_for(lifetime) return 2 ^ math.floor(math.log(lifetime / STEPS, 2)) end
+
+local DEFAULT_STEP = step_for(LIFETIME_MS)
+
 ---@param lease phub.gateway.lease
 ---@param lifetime number
+---@param expiry number
 ---@return phub.gateway.key_batch
-local function batch_for(lease, lifetime)
-  local step = 2 ^ math.floor(math.log(lifetime / STEPS, 2))
-  local due = ((core.now() + lifetime) // step + 1) * step
+local function batch_for(lease, lifetime, expiry)
+  local step = lifetime == LIFETIME_MS and DEFAULT_STEP or step_for(lifetime)
+  local due = (expiry // step + 1) * step
   if not batches[due] then
     assert(core.spawn(release_at, due))
     batches[due] = {}
@@ -59,9 +66,10 @@ end
 
 ---@param account phub.gateway.account
 ---@param fingerprint integer
+---@param now number
 ---@return boolean
-local function is_counted(account, fingerprint)
-  return account.keys ~= nil and (account.keys[fingerprint] or 0) > core.now()
+local function is_counted(account, fingerprint, now)
+  return account.keys ~= nil and (account.keys[fingerprint] or 0) > now
 end
 
 --- Reserves room for a key and its reply while the call is in progress.
@@ -73,13 +81,15 @@ end
 ---@return phub.gateway.key key
 function stored_keys.reserve(lease, id, call, reply_bytes)
   local text = call.key --[[@as string]]
-  local lifetime = math.max(call.key_lifetime or LIFETIME_MS, call.timeout)
+  local lifetime = call.key_lifetime or LIFETIME_MS
+  if lifetime < call.timeout then lifetime = call.timeout end
   local account, actor = lease.account, core.fingerprint(id, SEED)
+  local now = core.now()
   local key = {
     actor = actor, name = core.fingerprint(text, actor + math.ceil(lifetime)), lifetime = lifetime,
-    bytes = KEY_BYTES + #text + (is_counted(account, actor) and 0 or ACTOR_BYTES),
+    bytes = KEY_BYTES + #text + (is_counted(account, actor, now) and 0 or ACTOR_BYTES),
   }
-  if is_counted(account, key.name) then return nil, key end
+  if is_counted(account, key.name, now) then return nil, key end
   return lease:take("key_bytes", key.bytes + reply_bytes), key
 end
 
@@ -92,15 +102,17 @@ end
 ---@param reply_bytes integer
 function stored_keys.count(lease, key, reply_bytes)
   local account = lease.account
-  if is_counted(account, key.name) then
+  local now = core.now()
+  if is_counted(account, key.name, now) then
     if reply_bytes <= (account.replies[key.name] or SMALL_REPLY) then return end
     if not account:is_within_budget "key_bytes" then account.keys, account.replies = nil, nil end
   end
-  local batch, expiry = batch_for(lease, key.lifetime), core.now() + key.lifetime
+  local expiry = now + key.lifetime
+  local batch = batch_for(lease, key.lifetime, expiry)
   local expiries, replies = account.keys or {}, account.replies or {}
   account.keys, account.replies = expiries, replies
   batch.lease:add("key_bytes", key.bytes + reply_bytes)
-  if not is_counted(account, key.actor) then batch[#batch + 1], expiries[key.actor] = key.actor, expiry end
+  if not is_counted(account, key.actor, now) then batch[#batch + 1], expiries[key.actor] = key.actor, expiry end
   batch[#batch + 1], expiries[key.name] = key.name, expiry
   replies[key.name] = reply_bytes > SMALL_REPLY and reply_bytes or nil
 end
@@ -112,7 +124,7 @@ end
 ---@param estimate integer  bytes
 function stored_keys.count_in_doubt(lease, key, estimate)
   local account = lease.account
-  if is_counted(account, key.name) then return end
+  if is_counted(account, key.name, core.now()) then return end
   local has_room = account.key_bytes + estimate <= account.budgets.budget.key_bytes // 4
   stored_keys.count(lease, key, has_room and estimate or 0)
 end

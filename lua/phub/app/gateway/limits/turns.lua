@@ -8,6 +8,8 @@ local turns = { SHORT_BYTES = 256 }
 
 local TURN_MS, PAUSE_MS = 5, 1
 
+local now = core.now
+
 ---@class phub.gateway.turn_taker
 ---@field turn integer  the number of the current turn
 ---@field spent number  ms of that turn
@@ -21,7 +23,7 @@ function turns.await(taker)
     core.sleep(PAUSE_MS)
     if taker.turn == turn then taker.turn, taker.spent = turn + 1, 0 end
   end
-  return core.now()
+  return now()
 end
 
 ---@param taker phub.gateway.turn_taker
@@ -29,7 +31,7 @@ end
 ---@param ... any  is returned
 ---@return any ...
 function turns.finish(taker, began, ...)
-  taker.spent = taker.spent + core.now() - began
+  taker.spent = taker.spent + now() - began
   return ...
 end
 

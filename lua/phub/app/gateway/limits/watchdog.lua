@@ -45,15 +45,15 @@ local function watch()
   until not next(limits)
 end
 
---- Has the calling process killed after the timeout, unless `end_limit` comes first.
+--- Has the calling process killed at the deadline, unless `end_limit` comes first.
 ---@param asker phub.gateway.asker
----@param timeout number
+---@param deadline number  by core.now
 ---@param report fun(def: phub.actor.definition): phub.gateway.failure  logs the kill, and returns the answer
 ---@param def phub.actor.definition
 ---@return phub.pid
-function watchdog.begin_limit(asker, timeout, report, def)
+function watchdog.begin_limit(asker, deadline, report, def)
   local pid = core.self()
-  limits[pid] = { asker = asker, deadline = core.now() + timeout, report = report, def = def }
+  limits[pid] = { asker = asker, deadline = deadline, report = report, def = def }
   if not is_running then is_running = core.spawn(watch) ~= nil end
   return pid
 end

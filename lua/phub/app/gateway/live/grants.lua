@@ -73,7 +73,7 @@ function Grant:retry() self:repeat_within(RETRY + self.number % RETRY) end
 ---@param state? table|false
 ---@return phub.gateway.verdict
 function Grant:check(state)
-  local pid = watchdog.begin_limit({}, TIMEOUT_MS, undecided.overdue, self.def)
+  local pid = watchdog.begin_limit({}, core.now() + TIMEOUT_MS, undecided.overdue, self.def)
   local denial = permission.check(permission.copy_of(self.user), self.def, self.name, self.action, state)
   watchdog.end_limit(pid)
   if not denial then return "allowed" end

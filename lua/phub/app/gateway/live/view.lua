@@ -13,6 +13,8 @@ local states = require "phub.app.actor.state.states"
 local turns = require "phub.app.gateway.limits.turns"
 local watchdog = require "phub.app.gateway.limits.watchdog"
 
+local now = core.now
+
 local view = { NO_VIEW = failure.not_found "there is no such actor type with a view" }
 
 local FAILED = failure.new(500, "view_failed", "the view has failed; the server's log has the reason")
@@ -97,7 +99,8 @@ end
 ---@param deadline number
 ---@return string?, phub.gateway.failure?
 local function render(caller, def, name, packed, deadline)
-  local denial = caller.lease.account:check("unsent_bytes", 0)
+  local account = caller.lease.account
+  local denial = not account.is_backend and account:check("unsent_bytes", 0) or nil
   if denial then return nil, denial end
   local state, err = view.decode(def, name, packed)
   if err then return nil, unreadable(err) end
@@ -108,7 +111,7 @@ local function render(caller, def, name, packed, deadline)
   if denial then return nil, denial end
   if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
   local _ <close> = warns_of_calls and watch_for_calls(def, name) or nil
-  local pid = watchdog.begin_limit(caller, deadline - core.now(), overdue, def)
+  local pid = watchdog.begin_limit(caller, deadline, overdue, def)
   local ok, value = once.call_view(def.view, debug.traceback, state, caller.user)
   watchdog.end_limit(pid)
   local text, cause = encode(def, ok, value)
@@ -123,10 +126,13 @@ entry_points[render] = function(_, def) return "view " .. def.name end
 ---@param name string
 ---@return string?, phub.gateway.failure?
 local function read(timeout, caller, def, name)
-  local deadline = core.now() + timeout
+  local deadline = now() + timeout
   local packed, err = states.fetch(def, name, timeout)
   if err then return nil, unreadable(err) end
-  local text, failed = turns.run(caller.lease.account, render, caller, def, name, packed, deadline)
+  local account = caller.lease.account
+  local began = turns.await(account)
+  local text, failed = render(caller, def, name, packed, deadline)
+  turns.finish(account, began)
   admission.count_served(caller.lease)
   return text, failed
 end
@@ -139,10 +145,11 @@ end
 ---@return string?, phub.gateway.failure?
 function view.get(caller, timeout, def, name)
   if not def.view then return nil, view.NO_VIEW end
-  local deadline = core.now() + timeout
+  local began = caller.user and now() -- `allow` is not asked about a backend
   local denial = permission.check_without_state(caller, timeout, def, name, "view") -- `render` does the rest
   if denial then return nil, denial end
-  return admission.run_read(caller.lease, math.max(deadline - core.now(), 0), read, caller, def, name)
+  if began then timeout = math.max(began + timeout - now(), 0) end
+  return admission.run_read(caller.lease, timeout, read, caller, def, name)
 end
 
 -- ---- live views ----------------------------------------------------------------------------------

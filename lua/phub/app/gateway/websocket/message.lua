@@ -64,7 +64,12 @@ local NAMES = { "call", "watch", "unwatch", "view", "token", "liveness" }
 ---@return string? problem
 local function check(given)
   local kind
-  for i = 1, #NAMES do kind = kind or given[NAMES[i]] ~= nil and NAMES[i] or nil end
+  for i = 1, #NAMES do
+    if given[NAMES[i]] ~= nil then
+      kind = NAMES[i]
+      break
+    end
+  end
   if not kind then return nil, next(given) and "a member token, call, view, watch or unwatch expected" or nil end
   for name, value in next, given do
     local read = KINDS[kind][name]
