@@ -39,10 +39,13 @@ function json.encode(value) return core.json_encode(value) end
 ---@return phub.error? err  `invalid_json`, `too_large`, `invalid_option`
 function json.decode(text, options)
   if type(text) ~= "string" then schema.argerror(1, "decode", "string", text) end
-  if options == nil then options = DEFAULTS end
-  if type(options) ~= "table" then schema.argerror(2, "decode", "table", options) end
-  local wrong, message = schema.check(options, RULES)
-  if wrong ~= nil then return core.refuse("invalid_option", tostring(wrong), message) end
+  if options == nil then
+    options = DEFAULTS
+  else
+    if type(options) ~= "table" then schema.argerror(2, "decode", "table", options) end
+    local wrong, message = schema.check(options, RULES)
+    if wrong ~= nil then return core.refuse("invalid_option", tostring(wrong), message) end
+  end
   local max_size = options.max_size or MAX_SIZE
   if #text > max_size then
     return nil, core.error("too_large", ("the JSON text has %d bytes, and the limit is %d"):format(#text, max_size))

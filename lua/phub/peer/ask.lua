@@ -127,7 +127,8 @@ local function new_entry(name)
   if not watches then monitors.add(on_node) end
   watches = true
   last = last + 1
-  local entry = setmetatable({ nil, number = last, node = name, parts = {}, received = 0 }, Entry)
+  -- The nils make room for the asker's ref and the answer, so that no table is rehashed.
+  local entry = setmetatable({ nil, number = last, node = name, parts = { nil }, received = 0, last_part = nil }, Entry)
   waiting[last] = entry
   return entry
 end

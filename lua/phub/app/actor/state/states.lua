@@ -69,6 +69,8 @@ function states.decode(def, name, packed, cancelled)
   if version > def.state_version then
     return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(version))
   end
+  local is_ready = version == def.state_version and type(saved) == "table" and not def.defaults
+  if is_ready then return setmetatable(saved, def.metatable) end
   local ok, state = pcall(states.migrate, def, name, saved, version, cancelled)
   if ok then return state end
   return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(version, core.text(state)))

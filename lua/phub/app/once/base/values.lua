@@ -40,11 +40,11 @@ function values.envelope(message) return setmetatable(message, Envelope) end
 ---@return boolean
 function values.is_envelope(message) return rawequal(getmetatable(message), Envelope) end
 
-local Stopping = getmetatable(core.stopping())
+local IS_STOPPING = { [getmetatable(core.stopping())] = true } -- by metatable
 
 ---@param value any
 ---@return boolean  true for a result of gen_server.stopping
-function values.is_stopping(value) return rawequal(getmetatable(value), Stopping) end
+function values.is_stopping(value) return IS_STOPPING[getmetatable(value)] == true end
 
 --- Raises `not_serialisable` or `too_large`.
 ---@param value any

@@ -67,16 +67,9 @@ local function resend(call, hub, target, envelope, began, err)
   return nil, late
 end
 
-local function send(call, hub, target, envelope, began, timeout)
-  local answer, err = call(hub, target, envelope, timeout)
-  if answer then return answer end
-  return resend(call, hub, target, envelope, began, err)
-end
-
----@param outcome? phub.once.outcome
+---@param err any
 ---@return boolean
-local function is_key_reused(outcome)
-  local err = outcome and outcome.error
+local function is_key_reused(err)
   return type(err) == "table" and err.code == "key_reused" and not err.forwarded
 end
 
@@ -109,12 +102,15 @@ function caller.call(call, hub, target, message, options)
     timeout = timeout < math.huge and timeout or RESEND_MS, ttl = options.ttl,
     origin = options.origin or origins.current() }
   envelope.owner = options.origin and GATEWAY or owner_of(options.key)
-  local answer, err = send(call, hub, target, envelope, began, timeout)
+  local answer, err = call(hub, target, envelope, timeout)
+  if not answer then answer, err = resend(call, hub, target, envelope, began, err) end
   -- The first attempt may have come from 0.9.0. The caller has to allow for that, since the child may run there.
-  local old_body = answer and is_key_reused(answer.outcome) and values.with_empty_lists(body)
+  local refusal = answer and answer.outcome and answer.outcome.error
+  local old_body = refusal and is_key_reused(refusal) and values.with_empty_lists(body)
   if old_body then
     envelope.body = old_body
-    answer, err = send(call, hub, target, envelope, began, math.max(began + timeout - core.now(), 1))
+    answer, err = call(hub, target, envelope, math.max(began + timeout - core.now(), 1))
+    if not answer then answer, err = resend(call, hub, target, envelope, began, err) end
   end
   if not answer then return nil, err end
   if answer.plain then return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target))) end
