@@ -68,7 +68,8 @@ static void run(ph_hub *h, ph_audience who) {
 }
 
 void ph__fences_run(ph_hub *h) {
-  for (int who = 0; who < PH_AUDIENCES; who++) run(h, (ph_audience)who);
+  for (int who = 0; who < PH_AUDIENCES; who++)
+    if (!ph_list_empty(&h->acks.fences[who])) run(h, (ph_audience)who);
 }
 
 /* ---- Disks */
