@@ -1,6 +1,5 @@
 /* Preloaded: counts syncs, written bytes and SQLite's statements, and can make each sync slower.
- * All processes share the numbers in the file that DISK_METER names: see spec/app/bench/meter.lua.
- */
+ * All processes share the numbers in the file that DISK_METER names: see spec/app/bench/meter.lua. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -11,7 +10,9 @@
 #include <time.h>
 #include <unistd.h>
 
-static struct meter { _Atomic uint64_t delay_us, syncs, bytes, statements; } * meter;
+static struct meter {
+  _Atomic uint64_t delay_us, syncs, bytes, statements;
+} *meter;
 
 static void __attribute__((constructor)) attach(void) {
   int fd = open(getenv("DISK_METER"), O_RDWR | O_CLOEXEC);
