@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "../../lua/phub/app/gateway/client/client.js";
+import { connect } from "../../../lua/phub/app/gateway/client/client.js";
 
 const [url, token] = process.argv.slice(2);
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import http2 from "node:http2";
-import { connect } from "../../lua/phub/app/gateway/client/client.js";
+import { connect } from "../../../lua/phub/app/gateway/client/client.js";
 
 const url = process.argv[2], token = process.env.PHUB_GATEWAY_SECRET, name = "a/b//c?d%41 é";
 

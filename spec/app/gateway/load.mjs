@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { connect } from "../../lua/phub/app/gateway/client/client.js";
+import { connect } from "../../../lua/phub/app/gateway/client/client.js";
 
 const WALLETS = 12, CALLERS = 8, FUNDS = 1_000_000;
 const urls = process.argv.slice(2), options = { token: process.env.PHUB_GATEWAY_SECRET, attemptTimeout: 2000 };

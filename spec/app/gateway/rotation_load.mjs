@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "../../lua/phub/app/gateway/client/client.js";
+import { connect } from "../../../lua/phub/app/gateway/client/client.js";
 
 let [secret, ...urls] = process.argv.slice(2);
 let isRunning = true, logins = 0;

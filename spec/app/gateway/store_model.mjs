@@ -3,7 +3,7 @@
 // Random histories of tokens, outages and answers run against a mock gateway in virtual time. Each value names the user and
 // the claims for which it was made, so every snapshot can be judged by itself and by the one before it.
 import assert from "node:assert/strict";
-import { connect } from "../../lua/phub/app/gateway/client/client.js";
+import { connect } from "../../../lua/phub/app/gateway/client/client.js";
 
 const OUTAGES = ["unreachable", "busy"], CONFIRM_MS = 30_000, HEARTBEAT_MS = 2000;
 

@@ -4,7 +4,7 @@ import { createHmac } from "node:crypto";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { connect } from "../../lua/phub/app/gateway/client/client.js";
+import { connect } from "../../../lua/phub/app/gateway/client/client.js";
 
 const [url, seed] = process.argv.slice(2), secret = process.env.PHUB_GATEWAY_SECRET;
 const backend = connect(url, { token: secret });
