@@ -97,12 +97,38 @@ static void a_node_that_leaves_asks_nobody(void **state) {
   hs_free(s);
 }
 
+static void cut_in_halves(hs *s, bool cut) {
+  for (int a = 0; a < 2; a++)
+    for (int b = 2; b < 4; b++) hs_cut(s, a, b, cut);
+}
+
+/* Each side of a partition has a full set of replicas. */
+static void surplus_temporary_replicas_end_after_a_partition(void **state) {
+  (void)state;
+  hs *s = hs_new(10);
+  hs_op o;
+  hs_strategy(s, PH_REDUNDANCY, "replication replication_factor=2");
+  hs_form(s, 4);
+  assert_int_equal(hs_start(s, 0, &o, 0, KIDS, "ok", "temporary"), 0);
+  hs_op_wait(s, &o, 10000);
+  hs_op_end(&o);
+  cut_in_halves(s, true);
+  hs_ms(s, 30000);
+  assert_int_equal(s->running, 4 * KIDS);
+  cut_in_halves(s, false);
+  hs_join(s, 2, 0);
+  hs_ms(s, 60000);
+  for (int id = 0; id < KIDS; id++) assert_int_equal(s->runs[id], 2);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_child_that_stays_moves_when_it_is_let_go_or_patience_ends),
       cmocka_unit_test(a_child_that_is_about_to_go_can_still_stay),
       cmocka_unit_test(patience_begins_anew_with_each_move),
       cmocka_unit_test(a_node_that_leaves_asks_nobody),
+      cmocka_unit_test(surplus_temporary_replicas_end_after_a_partition),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
