@@ -218,7 +218,7 @@ describe("a sleep before the run's latest call or step", function()
 
   for what, code in pairs {
     request = 'send "b"',
-    spawn = 'process.spawn(send, "b") sleep(1000)',
+    spawn = 'process.spawn(http.request, { url = "https://mail.test/", method = "PUT", body = "b" }) sleep(1000)',
     ["final cast"] = 'Job(2, { cast = true }):note "b"',
   } do
     it(("does not delay a %s when a deploy adds it"):format(what), function()
