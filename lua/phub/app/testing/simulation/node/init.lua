@@ -15,13 +15,19 @@ local states = require "phub.app.actor.state.states"
 local READ_MS = 30000
 
 local native ---@type phub.testing.native
+local rules_path ---@type string?
 local rules ---@type phub.simulation.rules
 local chunk ---@type function
 
 --- What a run can order. Each job is a process, and its result becomes an event.
 local jobs = {}
 
+--- The rules load here too, because their modules may wait.
 function jobs.start(app)
+  local work = native.read_meter()
+  rules = load_rules(rules_path)
+  detectors.install(rules)
+  native.rewind_meter(work)
   chunk = confinement.start(app)
   for name in pairs(rules.always) do
     if not registry.get(name) then error("always: there is no actor type " .. name, 0) end
@@ -107,8 +113,7 @@ end
 return function(agent, given_native, rules_file, libraries, max_work)
   native = given_native
   confinement.enter(libraries, native.wall)
-  rules = load_rules(rules_file)
-  detectors.install(rules)
+  rules_path = rules_file
   local functions = native.start_meter(max_work)
 
   -- The argument comes as text, since the order of a table's keys differs from one OS process to the next.
