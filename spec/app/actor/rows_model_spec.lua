@@ -61,7 +61,7 @@ function model.list(c, range)
     local is_inside = not (range.from and is_below(key, range.from)) and (not range.below or is_below(key, range.below))
     if is_inside then keys[#keys + 1] = key end
   end
-  while #keys > (range.first or range.last or 100) do table.remove(keys, range.last and 1 or #keys) end
+  while #keys > (range.first or range.last or math.huge) do table.remove(keys, range.last and 1 or #keys) end
   for i, key in ipairs(keys) do values[i] = core.copy(c.rows[key]) end
   return values, keys
 end
@@ -98,11 +98,11 @@ local function random_method(before)
   local after, method = core.copy(before) or new_model(),
     { ending = pick { "return", "return", "return", "refuse", "fail" } }
   if math.random(25) == 1 then method.ending = "delete" end
-  local may_wait = method.ending ~= "fail" and (before or method.ending ~= "refuse")
+  local may_wait = method.ending ~= "fail"
   for i = 1, math.random(12) do
     method[i] = may_wait and math.random(8) == 1 and { wait = pick { "step", "call" } } or random_operation(after)
   end
-  if method.ending == "delete" or method.ending == "refuse" and not before then return method, nil end
+  if method.ending == "delete" then return method, nil end
   if method.ending == "fail" then return method, before end
   return method, after
 end
