@@ -18,8 +18,8 @@ describe("the caches of a large actor", function()
   local function start(options, replies)
     root = folders.new()
     local folder, size = root, options.nodes or 3
-    local cluster = testing.cluster { nodes = size, zones = options.zones, node = { heartbeat_timeout = 2000 },
-      delays = { network = options.network or 5, sync = 2 },
+    local cluster = testing.cluster { nodes = size, zones = options.zones, seed = options.seed,
+      node = { heartbeat_timeout = 2000 }, delays = { network = options.network or 5, sync = 2 },
       setup = function()
         core.set_cache_threshold(options.threshold or THRESHOLD)
         tickets.start({ cluster_size = size, storage = folder .. "/" .. core.node_self() },
@@ -126,26 +126,34 @@ describe("the caches of a large actor", function()
     assert.is_true(wait_without_caches(MANY) > 3 * wait_without_caches(FEW))
   end)
 
+  local function wait_after_pause(options, replies, delay)
+    local cluster <close>, owner = start(options, replies)
+    local client = cluster[owner % 3 + 1]
+    cluster[owner]:pause()
+    for i = 1, 4 do client:run(tickets.sell, "main", "missed " .. i, { padding = REPLY }) end
+    cluster:sleep(3000)
+    cluster[owner]:resume()
+    if delay > 0 then cluster:sleep(delay) end
+    local longest = 0
+    for i = 1, 50 do longest = math.max(longest, (client:run(time_write, "later " .. i))) end
+    check_first_key(client)
+    return longest
+  end
+
   -- A segment's number is the time of its sealing, so without a delay both owners choose the same one.
   for _, delay in ipairs { 0, 5 } do
     it(("serve a paused owner that seals once more, %d ms before its successor"):format(delay), function()
-      local function wait_after_pause(replies)
-        local cluster <close>, owner = start({}, replies)
-        local client = cluster[owner % 3 + 1]
-        cluster[owner]:pause()
-        for i = 1, 4 do client:run(tickets.sell, "main", "missed " .. i, { padding = REPLY }) end
-        cluster:sleep(3000)
-        cluster[owner]:resume()
-        if delay > 0 then cluster:sleep(delay) end
-        local longest = 0
-        for i = 1, 50 do longest = math.max(longest, (client:run(time_write, "later " .. i))) end
-        check_first_key(client)
-        return longest
-      end
-      local few, many = wait_after_pause(FEW), wait_after_pause(MANY)
+      local few, many = wait_after_pause({}, FEW, delay), wait_after_pause({}, MANY, delay)
       assert(many <= 2 * few, ("%.0f ms instead of %.0f"):format(many, few))
     end)
   end
+
+  -- An owner that claims while its successor still runs may have to send a whole copy.
+  it("serve a paused owner in whichever order it learns of its successor", function()
+    local waits = {}
+    for seed = 1, 10 do waits[seed] = wait_after_pause({ seed = seed }, FEW, 0) end
+    assert(math.max(table.unpack(waits)) <= 2 * math.min(table.unpack(waits)), table.concat(waits, ", "))
+  end)
 
   -- One round trip. `phub why` takes several, which would count as time of the fill.
   local function is_filled(node)
