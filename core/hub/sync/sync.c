@@ -219,9 +219,9 @@ int ph__on_snap(ph_hub *h, ph_member *m, ph_reader *r) {
   }
   PH_EACH_SAFE(ph_fact, f, &m->facts, in_owner)
     if (f->gen != m->gen && !PH_BROKEN(SNAPSHOT)) ph__fact_drop(h, f);
-  m->snap_ok = true;
   /* Claims may have waited for these facts: see may_have_unknown_rival. */
-  if (h->durable.writers.claiming) ph__peers_signal(h, PH_SIGNAL_RECHECK);
+  if (!m->snap_ok) ph__peers_signal(h, PH_SIGNAL_RECHECK);
+  m->snap_ok = true;
   if (m->sync.spoke) m->gap = false; /* else its beginning may be lost */
   ph__include_check(h);
   return 0;
