@@ -131,7 +131,7 @@ local function read(timeout, caller, def, name)
   if err then return nil, unreadable(err) end
   local account = caller.lease.account
   local began = turns.await(account)
-  local text, failed = render(caller, def, name, packed, deadline)
+  local text, failed = render(caller, def, name, packed or false, deadline)
   turns.finish(account, began)
   admission.count_served(caller.lease)
   return text, failed
