@@ -386,7 +386,7 @@ static ph_db_outcome change_child(const call *c, entry *e, const ph_db_op *op) {
   case PH_DB_ACCEPT:
     return PH_DB_DONE;
   case PH_DB_UNLIST:
-    op->m == 1 ? retire(e) : unlist(e, op->n);
+    op->n == 0 && op->m == 1 ? retire(e) : unlist(e, op->n);
     return PH_DB_NO;
   default:
     return PH_DB_NO;
