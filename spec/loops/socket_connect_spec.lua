@@ -3,6 +3,7 @@ local phub = require "phub"
 local luasocket = require "socket"
 local socket = require "phub.socket"
 local names = require "phub.socket.names"
+local free_ports = require "spec.support.free_ports"
 local inside = require "spec.support.inside"
 local process = phub.process
 
@@ -35,7 +36,8 @@ describe("connect", function()
 
   before_each(function()
     opened = {}
-    port = select(2, keep(assert(luasocket.bind("127.0.0.1", 0))):getsockname())
+    port = free_ports(1)[1] -- free on the other addresses of loopback too
+    keep(assert(luasocket.bind("127.0.0.1", port)))
   end)
 
   after_each(function()
