@@ -92,7 +92,7 @@ CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PC_PATH) $(PKG_CONFIG) --libs $(CORE
 GLIB_CFLAGS = $(call once,GLIB_CFLAGS,$(shell $(PC_PATH) $(PKG_CONFIG) --cflags glib-2.0))
 GLIB_LIBS = $(call once,GLIB_LIBS,$(shell $(PC_PATH) $(PKG_CONFIG) --libs glib-2.0))
 # mimalloc has a malloc, too: after libc's, so that only Lua's memory comes from it (lua/src/values/memory.c).
-BIND_LIBS = -lcurl -ljansson -lwslay -ledit $(GLIB_LIBS) -lc -lmimalloc
+BIND_LIBS = -lcurl -ljansson -lyajl -lwslay -ledit $(GLIB_LIBS) -lc -lmimalloc
 # Empty for a Lua that was installed from its sources, whose headers the compiler finds by itself.
 LUA_PC = $(call once,LUA_PC,$(shell PKG_CONFIG='$(PKG_CONFIG)' .ci/find-lua module $(LUA_VERSION)))
 ifdef LUA_INCDIR
@@ -188,7 +188,7 @@ ENTRY_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/core.o)
 $(ENTRY_OBJ): lua/src
 $(ENTRY_OBJ): OWN_CFLAGS = $(if $(HAS_APP),-DLPH_HAS_APP)
 
-GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/io/,new_files.o zones.o))
+GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/,io/new_files.o io/zones.o modules/json_read.o))
 $(GLIB_OBJ): OWN_CFLAGS = $(GLIB_CFLAGS)
 
 $(foreach d,obj lto,$(B)/$(d)/core/storage/postgres/setup.o): $(wildcard $(addprefix core/storage/postgres/,*.sql sql/*.sql))

@@ -16,7 +16,7 @@ description = {
     phub runs child processes on the nodes of a cluster: each child has its place, every node
     knows where everything runs, and a node that joins, leaves or dies moves only what must move.
     Needs the libraries GLib, jansson, libcurl, libedit, libmicrohttpd, libpq, libuv, mimalloc, msgpack-c, OpenSSL,
-    SQLite, wslay and xxHash with their headers. Schedules with a time zone read tzdata.]],
+    SQLite, wslay, xxHash and yajl with their headers. Schedules with a time zone read tzdata.]],
   license = "MIT",
 }
 supported_platforms = { "linux" }
@@ -27,7 +27,7 @@ dependencies = {
 -- They are declared so that a variable such as WSLAY_DIR reaches the build.
 external_dependencies = {}
 local include_dirs, library_dirs = "", ""
-for name in ("CURL EDIT GLIB JANSSON MICROHTTPD MIMALLOC MSGPACK OPENSSL PQ SQLITE UV WSLAY XXHASH"):gmatch "%S+" do
+for name in ("CURL EDIT GLIB JANSSON MICROHTTPD MIMALLOC MSGPACK OPENSSL PQ SQLITE UV WSLAY XXHASH YAJL"):gmatch "%S+" do
   external_dependencies[name] = {}
   include_dirs = include_dirs .. " $(" .. name .. "_INCDIR)"
   library_dirs = library_dirs .. " $(" .. name .. "_LIBDIR)"

@@ -146,6 +146,33 @@ describe("phub.json", function()
     end
   end)
 
+  it("refuses what only a lenient parser would read", function()
+    for _, text in ipairs {
+      "\v1", "[1,\f2]", '{} "open', "01", "1 x", "[1", "/**/1", "-9223372036854775809", "-1e999",
+      '"\xC0\x80"', '"\xED\xA0\x80"', '"\xF4\x90\x80\x80"', '{"a\\u0000":1}', '{"a":null,"a":1}', '{"a":1,"\\u0061":null}',
+      [["\udc00"]], [["\ud800\u0041"]], [["\ud800\ud800"]], [["\ud800\\x"]], [["\ud800\\u"]], [["\ud8]], [["\u0041\]],
+    } do
+      assert.matches("^invalid_json: line 1, column %d+: ", problem(json.decode(text)))
+    end
+    assert.same({ math.mininteger, 0, "😀\\ud800\0" }, json.decode [=[[-9223372036854775808, -0, "\uD83D\ude00\\ud800\u0000"]]=])
+    assert.matches("^invalid_json: line 1", problem(json.decode("[null, ", { null = false })))
+  end)
+
+  it("reads containers and escaped strings of any size", function()
+    for _, n in ipairs { 1, 31, 32, 33, 63, 64, 65, 128, 129, 5000 } do
+      local members = {}
+      for i = 1, n do members[i] = ('"%05d":%s'):format(i, i % 3 == 0 and "null" or "[" .. i .. "]") end
+      local object, array = "{" .. table.concat(members, ","), "[" .. ("1,"):rep(n)
+      for _, text in ipairs { object .. "}", array .. "null]", '"' .. ("a\\n"):rep(n * 3) .. '"' } do
+        assert.equal(text, json.encode(json.decode(text)))
+      end
+      assert.matches("duplicate object key", problem(json.decode(object .. ',"00001":1}')))
+      assert.matches(("^invalid_json: %%[%d%%]: null"):format(n), problem(json.decode(array .. "null]", { null = false })))
+    end
+    local deepest = ("[" .. ("0,"):rep(62)):rep(1000) .. "0" .. ("]"):rep(1000)
+    assert.equal(63, #json.decode(deepest, { max_depth = 1000 }))
+  end)
+
   it("enforces its limits", function()
     local function nested(n) return ("["):rep(n) .. ("]"):rep(n) end
     assert.truthy(json.decode(nested(64)))

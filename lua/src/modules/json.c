@@ -1,5 +1,6 @@
-/* The functions behind phub.json. jansson reads the text. json_write.c writes it, which is several
- * times faster than through jansson's tree.
+/* The functions behind phub.json. json_read.c reads the text and json_write.c writes it, both
+ * several times faster than through a tree. jansson makes one for two rare jobs: it describes
+ * syntax errors, and writes the texts of 0.3.0.
  *
  * A userdata on the stack owns the tree, so a Lua error frees everything. */
 #include <jansson.h>
@@ -9,6 +10,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "modules/json_read.h"
 #include "modules/json_text.h"
 #include "modules/json_write.h"
 #include "modules/modules.h"
@@ -118,112 +120,37 @@ static int set_nulls(lua_State *L) {
 
 /* ---- Decoding */
 
-typedef enum null_members { UNDECIDED, KEPT, DROPPED } null_members;
-
-typedef struct decoder {
-  lph_ctx *ctx;
-  lua_State *L;
-  bool allows_null;
-  null_members nulls;
-  const char *problem;
-  bool has_path; /* the problem is reported with `path` */
-  char *path;    /* LPH_PATH bytes: that of the value with the problem, built from its end */
-} decoder;
-
-/* Puts a step before the path: the name, or else the index. A long path loses its end. */
-static bool add_step(decoder *d, const char *name, size_t index) {
-  char rest[LPH_PATH];
-  snprintf(rest, sizeof rest, "%s", d->path);
-  if (!name)
-    snprintf(d->path, LPH_PATH, "[%zu]%.180s", index, rest);
-  else if (lph_is_public_name(name, strlen(name), lph_errors_quote(d->L)))
-    snprintf(d->path, LPH_PATH, ".%.64s%.180s", name, rest);
-  else
-    snprintf(d->path, LPH_PATH, "[...]%.180s", rest);
-  return false;
-}
-
-static const char *describe_problem(const decoder *d) {
-  if (!d->has_path || !d->path[0]) return d->problem;
-  return lua_pushfstring(d->L, "%s: %s", d->path + (d->path[0] == '.'), d->problem);
-}
-
-static bool push_value(decoder *d, json_t *value, lua_Integer levels);
-
-static bool push_array(decoder *d, const json_t *array, lua_Integer levels) {
-  size_t n = json_array_size(array);
-  lua_createtable(d->L, (int)n, 0);
-  for (size_t i = 0; i < n; i++) {
-    if (!push_value(d, json_array_get(array, i), levels)) return add_step(d, NULL, i);
-    lua_rawseti(d->L, -2, (lua_Integer)i + 1);
+/* Pops what lph_json_read has pushed above the value. Only a valid text gets here, because the rule
+ * may close the cluster to the previous release. */
+static void remember_nulls(lph_ctx *ctx, lua_State *L) {
+  int pairs = lua_gettop(L);
+  bool keeps = !lua_isnil(L, pairs) && keeps_nulls(ctx, L, true);
+  lua_Integer count = keeps ? (lua_Integer)lua_rawlen(L, pairs) : 0;
+  for (lua_Integer i = 1; i < count; i += 2) {
+    lua_rawgeti(L, pairs, i);
+    lua_rawgeti(L, pairs, i + 1);
+    lph_nulls_set(L, pairs + 1);
+    lua_settop(L, pairs);
   }
-  return true;
+  lua_pop(L, 1);
 }
 
-/* Gives the table on the top the names that are null in the object. */
-static void remember_nulls(decoder *d, json_t *object, int count) {
-  if (d->nulls == UNDECIDED) d->nulls = keeps_nulls(d->ctx, d->L, true) ? KEPT : DROPPED;
-  if (d->nulls == DROPPED) return;
-  lua_createtable(d->L, count, 0);
-  lua_Integer last = 0;
-  for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
-    if (!json_is_null(json_object_iter_value(at))) continue;
-    lua_pushstring(d->L, json_object_iter_key(at));
-    lua_rawseti(d->L, -2, ++last);
+/* Returns nil, err for a text that lph_json_read has refused. A syntax error comes first. */
+static int refuse(lua_State *L, const char *text, size_t n, const lph_json_reading *how) {
+  enum { FLAGS = JSON_DECODE_ANY | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL };
+  tree *t = push_tree(L);
+  json_error_t e;
+  t->root = json_loadb(text, n, FLAGS, &e);
+  if (t->root && !how->path[0]) return fail(L, "invalid_json", how->problem);
+  if (t->root) {
+    const char *path = how->path + (how->path[0] == '.');
+    return fail(L, "invalid_json", lua_pushfstring(L, "%s: %s", path, how->problem));
   }
-  lph_nulls_set(d->L, lua_gettop(d->L) - 1);
-}
-
-static bool push_object(decoder *d, json_t *object, lua_Integer levels) {
-  bool is_empty = true;
-  int null_count = 0;
-  lua_createtable(d->L, 0, (int)json_object_size(object));
-  for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
-    json_t *value = json_object_iter_value(at);
-    null_count += json_is_null(value);
-    if (json_is_null(value)) continue;
-    if (!push_value(d, value, levels)) return add_step(d, json_object_iter_key(at), 0);
-    lua_setfield(d->L, -2, json_object_iter_key(at));
-    is_empty = false;
-  }
-  if (null_count) remember_nulls(d, object, null_count);
-  lph_kind_push(d->ctx, d->L, is_empty ? LPH_KIND_JSON_OBJECT : LPH_KIND_JSON_DECODED);
-  lua_setmetatable(d->L, -2);
-  return true;
-}
-
-/* `levels`: how many more arrays and objects may be nested. [-0, +1], or false and a problem. */
-static bool push_value(decoder *d, json_t *value, lua_Integer levels) {
-  lua_State *L = d->L;
-  switch (json_typeof(value)) {
-  case JSON_ARRAY:
-  case JSON_OBJECT:
-    if (levels == 0) {
-      d->problem = "arrays and objects are nested too deeply";
-      return false;
-    }
-    luaL_checkstack(L, 6, NULL);
-    return json_is_array(value) ? push_array(d, value, levels - 1)
-                                : push_object(d, value, levels - 1);
-  case JSON_STRING:
-    lua_pushlstring(L, json_string_value(value), json_string_length(value));
-    return true;
-  case JSON_INTEGER:
-    lua_pushinteger(L, json_integer_value(value));
-    return true;
-  case JSON_REAL:
-    lua_pushnumber(L, json_real_value(value));
-    return true;
-  case JSON_NULL:
-    lua_pushlightuserdata(L, NULL);
-    if (d->allows_null) return true;
-    d->problem = "null is allowed only as the value of a name in an object";
-    d->has_path = true;
-    return false;
-  default:
-    lua_pushboolean(L, json_is_true(value));
-    return true;
-  }
+  if (!e.text[0] || json_error_code(&e) == json_error_out_of_memory)
+    return lph_raise(L, PH_ENOMEM, NULL);
+  if (!lph_errors_quote(L)) remove_token(e.text);
+  return fail(L, "invalid_json",
+              lua_pushfstring(L, "line %d, column %d: %s", e.line, e.column, repair_utf8(e.text)));
 }
 
 /* jansson takes a NUL after a number or a word for the end of that token, and skips it. */
@@ -247,30 +174,27 @@ static lua_Integer default_max_values(const lph_ctx *ctx, size_t text_size) {
 
 /* decode(text, max_depth, allows_null[, max_values]) -> value; or nil, err */
 static int decode(lua_State *L) {
-  enum { FLAGS = JSON_DECODE_ANY | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL };
   static const char bom[] = "\xEF\xBB\xBF";
-  char path[LPH_PATH];
-  path[0] = '\0';
-  decoder d = {.ctx = lph_get(L), .L = L, .allows_null = lua_toboolean(L, 3), .path = path};
+  lph_ctx *ctx = lph_get(L);
   size_t n;
   const char *text = luaL_checklstring(L, 1, &n);
-  lua_Integer levels = luaL_checkinteger(L, 2);
+  lua_Integer depth = luaL_checkinteger(L, 2);
+  luaL_argcheck(L, depth >= 0 && depth <= LPH_JSON_MAX_DEPTH, 2, "out of range");
   size_t skipped = strncmp(text, bom, sizeof bom - 1) == 0 ? sizeof bom - 1 : 0;
-  lua_Integer most = luaL_optinteger(L, 4, default_max_values(d.ctx, n));
+  lua_Integer most = luaL_optinteger(L, 4, default_max_values(ctx, n));
   const char *nul = memchr(text, 0, n);
   if (nul) return refuse_nul(L, text + skipped, nul);
   if (n > (size_t)most && lph_json_count_values(text, n) > (size_t)most)
     return fail(L, "too_large", lua_pushfstring(L, "the JSON text has more than %I values", most));
-  tree *t = push_tree(L);
-  json_error_t e;
-  t->root = json_loadb(text + skipped, n - skipped, FLAGS, &e);
-  if (t->root)
-    return push_value(&d, t->root, levels) ? 1 : fail(L, "invalid_json", describe_problem(&d));
-  if (!e.text[0] || json_error_code(&e) == json_error_out_of_memory)
-    return lph_raise(L, PH_ENOMEM, NULL);
-  if (!lph_errors_quote(L)) remove_token(e.text);
-  return fail(L, "invalid_json",
-              lua_pushfstring(L, "line %d, column %d: %s", e.line, e.column, repair_utf8(e.text)));
+  char path[LPH_PATH];
+  lph_json_reading how = {
+      .max_depth = (int)depth, .allows_null = lua_toboolean(L, 3), .path = path};
+  if (!lph_json_read(ctx, L, text + skipped, n - skipped, &how)) {
+    lua_settop(L, 1);
+    return refuse(L, text + skipped, n - skipped, &how);
+  }
+  remember_nulls(ctx, L);
+  return 1;
 }
 
 /* ---- Encoding */

@@ -39,11 +39,19 @@ static void create_locale(void) {
   c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
 }
 
-/* Makes this thread read and write a decimal point. Returns the former locale. */
-static locale_t use_c_locale(void) {
+static locale_t get_c_locale(void) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   pthread_once(&once, create_locale);
-  return uselocale(c_locale);
+  return c_locale;
+}
+
+/* Makes this thread read and write a decimal point. Returns the former locale. */
+static locale_t use_c_locale(void) {
+  return uselocale(get_c_locale());
+}
+
+double lph_json_read_float(const char *text) {
+  return strtod_l(text, NULL, get_c_locale());
 }
 
 /* The next float from `at` on, and its length; NULL if there is none. */

@@ -1,5 +1,5 @@
-/* What jansson does not offer for JSON text: a limit on the number of values, and the shortest text
- * of each number. Neither depends on the locale or on jansson's version. */
+/* What the libraries do not offer for JSON text: a limit on the number of values, and the shortest
+ * text of each number. Nothing here depends on the locale or on a library's version. */
 #ifndef LPH_JSON_TEXT_H
 #define LPH_JSON_TEXT_H
 
@@ -10,6 +10,9 @@ enum { LPH_JSON_EXACT_DIGITS = 17 }; /* with which no double changes */
 /* The number of values, including arrays and objects. Exact for valid JSON. For other text it is at
  * least the number of values before the first error. */
 size_t lph_json_count_values(const char *text, size_t n);
+
+/* The float with which the text begins. Infinite if it is too large. */
+double lph_json_read_float(const char *text);
 
 enum { LPH_JSON_NUMBER_TEXT = 32 };
 
