@@ -20,7 +20,7 @@ local border_c = dofile(arg[0]:match "^(.-)[^/]*$" .. "border_c.lua")
 
 local LAYERS = {
   { "core", "app", "internal" }, -- the binding, the files directly in app, and libraries without a feature
-  { "process", "coroutine", "future", "gen_server", "supervisor", "topic", "json", "hook" },
+  { "process", "coroutine", "future", "gen_server", "supervisor", "topic", "json", "hook", "log" },
   { "socket", "luv", "cqueues", "copas" }, -- adapters for other libraries
   { "peer", "httpd" }, -- requests between nodes; the HTTP server of the gateway and the console
   { "strategy", "hub", "start_result", "stop_result", "distributor", "hook_manager", "os_process" },
@@ -29,6 +29,7 @@ local LAYERS = {
   { "http", "find", "crypto", "rows", "cron" },
   { "backup" },
   { "inspect" }, -- what a node reports and does for the command
+  { "meter" },
   { "operator" }, -- what the application layer adds to that
   { "trace" },
   { "sql" },

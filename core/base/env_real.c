@@ -108,7 +108,11 @@ static void warn_of_unknown(const ph_env *env, bool level, bool format) {
 void ph_env_real(ph_env *out) {
   static const char *const levels[] = {"error", "warn", "info", "debug", "warning", NULL};
   static const char *const formats[] = {"text", "json", NULL};
-  int level = choice_of("PHUB_LOG", levels, PH_LOG_WARN);
+  enum { WARNING = PH_LOG_DEBUG + 1, UNSET };
+  int level = choice_of("PHUB_LOG", levels, UNSET);
+  if (level == WARNING) level = PH_LOG_WARN;
+  bool is_chosen = level >= 0 && level != UNSET;
+  ph_log_set_program_level(is_chosen ? level : PH_LOG_INFO);
   int format = choice_of("PHUB_LOG_FORMAT", formats, 0);
   ph_log_json(format == 1);
   *out = (ph_env){.ctx = NULL,
@@ -118,6 +122,6 @@ void ph_env_real(ph_env *out) {
                   .usage = real_usage,
                   .realloc = real_realloc,
                   .log = real_log,
-                  .log_level = level < 0 || level > PH_LOG_DEBUG ? PH_LOG_WARN : level};
+                  .log_level = is_chosen ? level : PH_LOG_WARN};
   warn_of_unknown(out, level < 0, format < 0);
 }

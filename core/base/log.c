@@ -26,26 +26,54 @@ typedef struct recent {
 } recent;
 
 typedef struct kept {
-  uint64_t wall;
+  uint64_t number, wall;
   int level;
   unsigned repeats;
   char *text;
 } kept;
 
+/* The lines of phub, or those of the program. */
+typedef struct source {
+  recent lines[RECENT];
+  kept last[PH_LOG_KEPT]; /* its line n, from 0, is at n % PH_LOG_KEPT */
+  uint64_t count;
+} source;
+
+enum { PHUB, PROGRAM, SOURCES };
+
 static struct {
   pthread_mutex_t mutex;
-  recent lines[RECENT];
+  source sources[SOURCES];
   unsigned missing;     /* lines since stderr last took one */
   _Atomic uint64_t due; /* when repeats are to be told that no later line has told; 0: none are */
   atomic_bool json;
-  char node[NODE_SIZE];   /* see ph_log_sign; "": lines are not signed */
-  kept last[PH_LOG_KEPT]; /* line n is at n % PH_LOG_KEPT */
-  uint64_t count;
+  atomic_int program_level;
+  char node[NODE_SIZE]; /* see ph_log_sign; "": lines are not signed */
+  uint64_t count;       /* of both sources, whose lines are numbered together */
   _Atomic uint64_t levels[PH_LOG_DEBUG + 1]; /* lines of each */
   void (*told)(void *ctx);                   /* NULL: nobody reads, so lines go to stderr */
   void *reader;
   uint64_t read; /* the last line that the reader has handled */
 } all = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+
+void ph_log_set_program_level(int level) {
+  atomic_store(&all.program_level, level);
+}
+
+int ph_log_program_level(void) {
+  return atomic_load(&all.program_level);
+}
+
+static source *source_of(const char *text) {
+  return &all.sources[strchr(text, PH_LOG_SEPARATOR) ? PROGRAM : PHUB];
+}
+
+const char *ph_log_split(ph_log_line *l) {
+  char *separator = strchr(l->text, PH_LOG_SEPARATOR);
+  if (!separator) return NULL;
+  *separator = '\0';
+  return separator + 1;
+}
 
 /* ---- As text or JSON ------------------------------------------------------------------------- */
 
@@ -89,9 +117,10 @@ static size_t escape(const char *text, char *out) {
 
 enum { SIGNATURE = ESCAPED * NODE_SIZE + 16, WRITTEN = ESCAPED * PH_LOG_TEXT + SIGNATURE + 128 };
 
-static size_t format(const ph_log_line *l, char out[WRITTEN]) {
+static size_t format(ph_log_line *l, char out[WRITTEN]) {
   static const char *const levels[] = {"error", "warn", "info", "debug"};
   char stamp[PH_LOG_STAMP], times[48] = "", signature[SIGNATURE] = "";
+  const char *fields = ph_log_split(l);
   int n;
   ph_log_stamp(l->wall, stamp);
   if (atomic_load(&all.json)) {
@@ -99,13 +128,15 @@ static size_t format(const ph_log_line *l, char out[WRITTEN]) {
     (void)escape(l->text, text);
     if (escape(all.node, node)) snprintf(signature, sizeof signature, ",\"node\":\"%s\"", node);
     if (l->repeats) snprintf(times, sizeof times, ",\"repeated\":%u", l->repeats);
-    n = snprintf(out, WRITTEN, "{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"%s\"%s%s}\n", stamp,
-                 levels[l->level], text, times, signature);
+    n = snprintf(out, WRITTEN, "{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"%s\"%s%s%s%s}\n",
+                 stamp, levels[l->level], text, fields ? ",\"fields\":" : "", fields ? fields : "",
+                 times, signature);
   } else {
     if (l->repeats) snprintf(times, sizeof times, " (repeated %u times)", l->repeats);
     if (all.node[0]) snprintf(signature, sizeof signature, " [logged by %s]", all.node);
-    n = snprintf(out, WRITTEN, "%s phub %s: %s%s%s\n", stamp, levels[l->level], l->text, times,
-                 signature);
+    const char *shown = fields && strcmp(fields, "{}") != 0 ? fields : "";
+    n = snprintf(out, WRITTEN, "%s %s %s: %s%s%s%s%s\n", stamp, fields ? "app" : "phub",
+                 levels[l->level], l->text, *shown ? " " : "", shown, times, signature);
   }
   return (size_t)n;
 }
@@ -150,7 +181,7 @@ static bool write_missing(uint64_t wall) {
   return write_quietly(out, format(&note, out));
 }
 
-static void to_stderr(const ph_log_line *l) {
+static void to_stderr(ph_log_line *l) {
   char out[WRITTEN];
   bool told = has_room() && (!all.missing || write_missing(l->wall));
   if (told) all.missing = 0;
@@ -162,18 +193,36 @@ static void to_stderr(const ph_log_line *l) {
 static bool keep(const ph_log_line *l) {
   char *text = strdup(l->text);
   if (!text) return false;
-  kept *k = &all.last[++all.count % PH_LOG_KEPT];
+  source *s = source_of(text);
+  kept *k = &s->last[s->count++ % PH_LOG_KEPT];
   free(k->text);
-  *k = (kept){.wall = l->wall, .level = l->level, .repeats = l->repeats, .text = text};
+  *k = (kept){.number = ++all.count,
+              .wall = l->wall,
+              .level = l->level,
+              .repeats = l->repeats,
+              .text = text};
   return true;
 }
 
+static const kept *first_after(const source *s, uint64_t after) {
+  uint64_t low = s->count > PH_LOG_KEPT ? s->count - PH_LOG_KEPT : 0, high = s->count;
+  while (low < high) {
+    uint64_t middle = low + (high - low) / 2;
+    if (s->last[middle % PH_LOG_KEPT].number > after)
+      high = middle;
+    else
+      low = middle + 1;
+  }
+  return low < s->count ? &s->last[low % PH_LOG_KEPT] : NULL;
+}
+
 static bool next(uint64_t after, ph_log_line *out) {
-  if (after >= all.count) return false;
-  uint64_t oldest = all.count > PH_LOG_KEPT ? all.count - PH_LOG_KEPT + 1 : 1;
-  uint64_t number = after + 1 > oldest ? after + 1 : oldest;
-  const kept *k = &all.last[number % PH_LOG_KEPT];
-  *out = (ph_log_line){.number = number, .wall = k->wall, .level = k->level, .repeats = k->repeats};
+  const kept *k = first_after(&all.sources[PHUB], after);
+  const kept *other = first_after(&all.sources[PROGRAM], after);
+  if (!k || (other && other->number < k->number)) k = other;
+  if (!k) return false;
+  *out =
+      (ph_log_line){.number = k->number, .wall = k->wall, .level = k->level, .repeats = k->repeats};
   snprintf(out->text, sizeof out->text, "%s", k->text);
   return true;
 }
@@ -268,8 +317,8 @@ static bool same_line(const char *known, const char *line) {
 
 static void forget_old(uint64_t now) {
   uint64_t due = 0;
-  for (int i = 0; i < RECENT; i++) {
-    recent *r = &all.lines[i];
+  for (int i = 0; i < SOURCES * RECENT; i++) {
+    recent *r = &all.sources[i / RECENT].lines[i % RECENT];
     if (r->since && now - r->since >= PH_MS(1000)) forget(r);
     if (r->repeats) due = r->since + PH_MS(1000);
   }
@@ -293,14 +342,18 @@ void ph_log_rest(uint64_t now) {
 
 void ph_log_write(uint64_t now, int level, const char *text) {
   if (level < 0 || level > PH_LOG_DEBUG) level = PH_LOG_ERROR;
-  atomic_fetch_add(&all.levels[level], 1);
+  source *s = source_of(text);
+  bool is_phubs = s == &all.sources[PHUB];
+  if (is_phubs) atomic_fetch_add(&all.levels[level], 1);
   int saved = errno;
   pthread_mutex_lock(&all.mutex);
-  recent *oldest = &all.lines[0], *same = NULL;
+  recent *oldest = &s->lines[0], *same = NULL;
   forget_old(now);
   for (int i = 0; i < RECENT; i++) {
-    recent *r = &all.lines[i];
-    if (r->since && r->level == level && same_line(r->line, text)) same = r;
+    recent *r = &s->lines[i];
+    bool is_candidate = r->since && r->level == level;
+    if (is_candidate && (is_phubs ? same_line(r->line, text) : strcmp(r->line, text) == 0))
+      same = r;
     if (r->since < oldest->since) oldest = r;
   }
   if (same) {

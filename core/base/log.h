@@ -3,7 +3,7 @@
  *
  * A line that comes again within a second is counted instead. Logging waits for nobody: what stderr
  * or the reader has no room for is counted, and told later. The last PH_LOG_KEPT lines can be read
- * again. */
+ * again, and as many of the program's own, which therefore never displace phub's. */
 #ifndef PH_BASE_LOG_H
 #define PH_BASE_LOG_H
 
@@ -12,6 +12,10 @@
 #include <stdint.h>
 
 enum { PH_LOG_KEPT = 1000, PH_LOG_TEXT = 1024, PH_LOG_STAMP = 32 };
+
+/* The text of a line of the program is its message, this byte, and its fields as a JSON object.
+ * ph_logf blanks control characters, so none of phub's lines has the byte. */
+enum { PH_LOG_SEPARATOR = 0x1f };
 
 typedef struct ph_log_line {
   uint64_t number; /* from 1; one that is missing was lost */
@@ -28,13 +32,19 @@ void ph_log_write(uint64_t now, int level, const char *text);
 void ph_log_rest(uint64_t now);
 uint64_t ph_log_due(void); /* when ph_log_rest has something to write, ns; PH_NEVER */
 
+/* The last level of the program's lines that is written. ph_log_write does not check it. */
+void ph_log_set_program_level(int level);
+int ph_log_program_level(void);
+
 void ph_log_json(bool on); /* lines on stderr are JSON objects, not text */
 /* Lines on stderr name this node from now on, because several nodes write there. */
 void ph_log_sign(const char *node);
 
 /* Copies the first line after that number that is still kept. False: there is none. */
 bool ph_log_next(uint64_t after, ph_log_line *out);
-uint64_t ph_log_count(int level); /* lines of that level so far, with those that came again */
+/* Leaves only the message in l->text, and returns the fields behind it. NULL: a line of phub's. */
+const char *ph_log_split(ph_log_line *l);
+uint64_t ph_log_count(int level); /* phub's lines of that level so far, with their repeats */
 uint64_t ph_log_last(void);       /* the number of the last line; 0: nothing was logged */
 /* Wall time as text, "2026-01-31T12:00:00.000Z" */
 void ph_log_stamp(uint64_t wall, char out[PH_LOG_STAMP]);

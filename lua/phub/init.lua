@@ -22,6 +22,8 @@ local storage = require "phub.hub.storage"
 ---@field gateway phub.gateway  loaded when it is used first
 ---@field http phub.http  loaded when it is used first
 ---@field json phub.json  loaded when it is used first
+---@field log phub.log  loaded when it is used first
+---@field meter phub.meter  loaded when it is used first
 ---@field luv phub.luv  luv for processes; loaded when it is used first
 ---@field socket phub.socket  luasocket for processes; loaded when it is used first
 local phub = {
@@ -132,11 +134,11 @@ local function stop_hubs()
 end
 leaving.register("hubs", stop_hubs)
 
--- These need libraries that phub can do without.
+-- A program that does not use these need not load them, nor the libraries that they need.
 local OPTIONAL = {
   socket = "phub.socket", luv = "phub.luv", cqueues = "phub.cqueues", copas = "phub.copas",
   json = "phub.json", actor = "phub.actor", gateway = "phub.gateway", http = "phub.http", crypto = "phub.crypto",
-  sql = "phub.sql",
+  sql = "phub.sql", meter = "phub.meter", log = "phub.log",
 }
 
 return setmetatable(phub, {

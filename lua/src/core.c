@@ -310,6 +310,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_outer(ctx, L);
   lph_open_sandbox(ctx, L);
   lph_open_log(ctx, L);
+  lph_open_series(ctx, L);
   lph_open_status(ctx, L);
   lph_setfuncs(ctx, L, lph_charset_functions);
   lph_setfuncs(ctx, L, lph_crypto_functions);

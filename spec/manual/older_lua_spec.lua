@@ -4,7 +4,7 @@ local os_process = require "spec.support.os_process"
 
 local MODULES = [[phub phub.command phub.copas phub.coroutine phub.cqueues phub.gen_server phub.hook_manager
   phub.json phub.luv phub.node phub.process phub.socket phub.start_result phub.stop_result phub.supervisor
-  phub.testing phub.topic phub.future phub.hook phub.os_process]]
+  phub.testing phub.topic phub.future phub.hook phub.os_process phub.log phub.meter]]
 
 local function it_is_told(module)
   it("is told by " .. module .. " which Lua it needs", function()

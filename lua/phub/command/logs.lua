@@ -1,5 +1,6 @@
 local command = require "phub.command"
 local core = require "phub.core"
+local decode_fields = require "phub.internal.log".decode_fields
 local link = require "phub.command.base.link"
 local out = require "phub.command.base.print"
 
@@ -40,14 +41,19 @@ local function lacks_node(answer)
 end
 
 local function show(line, as_json)
-  if as_json then return out.json(line) end
+  if as_json then
+    decode_fields(line)
+    return out.json(line)
+  end
+  if line.fields then line.level = "app " .. line.level end
+  if line.fields and line.fields ~= "{}" then line.message = line.message .. " " .. line.fields end
   local again = line.repeated and (" (again, %d times)"):format(line.repeated) or ""
   out.line(out.plain(("%s %s %s: %s%s"):format(line.time, line.node, line.level, line.message, again)))
 end
 
 return {
   summary = "prints the recent log messages of all nodes",
-  notes = "Each node keeps its last 1,000 lines. With --json, each line is a separate object.",
+  notes = "Each node keeps 1,000 lines of phub and 1,000 of the program. With --json, each line is a separate object.",
   asks = true,
   options = {
     level = { value = "LEVEL", help = "error: only errors; warn: errors and warnings" },

@@ -164,7 +164,7 @@ end
 
 -- For the sections of the layers above.
 prometheus.label, prometheus.family, prometheus.add_histogram = label, family, add_histogram
-prometheus.sorted_keys = sorted_keys
+prometheus.sorted_keys, prometheus.number = sorted_keys, number
 
 local sections = {} ---@type fun(lines: string[])[]
 

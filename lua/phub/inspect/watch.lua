@@ -29,7 +29,7 @@ function watch.child(hub, id)
     local line = core.log_next(read)
     if not line then break end
     read = line.number
-    if names(line.message, hub, id) then lines[#lines + 1] = line end
+    if not line.fields and names(line.message, hub, id) then lines[#lines + 1] = line end
   end
   return { lines = table.move(lines, math.max(1, #lines - LINES + 1), #lines, 1, {}) }
 end

@@ -3,8 +3,10 @@
 #include "base/log.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/text.h"
+#include "hub/host/hub.h"
 #include "node/node.h"
 
 static const char reader_key = 0, tagger_key = 0;
@@ -27,6 +29,46 @@ static int core_log(lua_State *L) {
   lph_one_line(line, sizeof line, text);
   ph_logf(ctx->env, level, "%s", line);
   return 0;
+}
+
+/* log_is_shown(level): whether lines of the program with that level are to be written */
+static int log_is_shown(lua_State *L) {
+  const lph_ctx *ctx = lph_get(L);
+  int level = luaL_checkoption(L, 1, NULL, levels);
+  lua_pushboolean(L, ctx->simulated || level <= ph_log_program_level());
+  return 1;
+}
+
+/* log_program(level, message, fields): a line of the program, whose fields are a JSON object */
+static int log_program(lua_State *L) {
+  const lph_ctx *ctx = lph_get(L);
+  int level = luaL_checkoption(L, 1, NULL, levels);
+  size_t message_len, fields_len;
+  const char *message = luaL_checklstring(L, 2, &message_len);
+  const char *fields = luaL_checklstring(L, 3, &fields_len);
+  char line[PH_LOG_TEXT];
+  luaL_argcheck(L, message_len + 1 + fields_len < sizeof line, 2, "a shorter line expected");
+  if (ctx->simulated) { /* a test must not take it for a warning of phub's */
+    ph_logf(ctx->env, PH_LOG_INFO, "app %s: %s %s", levels[level], message, fields);
+    return 0;
+  }
+  memcpy(line, message, message_len + 1);
+  ph_blank_controls(line);
+  char *end = line + strlen(line);
+  *end++ = PH_LOG_SEPARATOR;
+  memcpy(end, fields, fields_len + 1);
+  ph_blank_controls(end);
+  ctx->env->log(ctx->env->ctx, level, line);
+  return 0;
+}
+
+/* log_child(pid): the id of the child that this process is; nothing for any other */
+static int log_child(lua_State *L) {
+  const ph_proc *p = ph_proc_find(lph_get(L)->sys, lph_check_pid(L, 1));
+  ph_child_name name;
+  if (!p || !ph_child_name_of(p, &name)) return 0;
+  lua_pushlstring(L, name.id, name.id_len);
+  return 1;
 }
 
 /* log_tag_with(fn): log(level, text[, kind]) writes fn(text, level, kind) in place of its text. fn
@@ -68,6 +110,8 @@ static int log_next(lua_State *L) {
   lua_setfield(L, -2, "time");
   lua_pushstring(L, levels[l.level]);
   lua_setfield(L, -2, "level");
+  lua_pushstring(L, ph_log_split(&l)); /* nil for a line of phub's */
+  lua_setfield(L, -2, "fields");
   lua_pushstring(L, l.text);
   lua_setfield(L, -2, "message");
   if (l.repeats) {
@@ -122,10 +166,18 @@ static int log_to(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg functions[] = {
-    {"log", core_log},      {"log_next", log_next}, {"log_last", log_last},
-    {"log_read", log_read}, {"log_to", log_to},     {"log_tag_with", log_tag_with},
-    {"log_text", log_text}, {"log_sign", log_sign}, {NULL, NULL}};
+static const luaL_Reg functions[] = {{"log", core_log},
+                                     {"log_next", log_next},
+                                     {"log_last", log_last},
+                                     {"log_read", log_read},
+                                     {"log_to", log_to},
+                                     {"log_tag_with", log_tag_with},
+                                     {"log_text", log_text},
+                                     {"log_sign", log_sign},
+                                     {"log_is_shown", log_is_shown},
+                                     {"log_program", log_program},
+                                     {"log_child", log_child},
+                                     {NULL, NULL}};
 
 void lph_open_log(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);

@@ -22,6 +22,7 @@ extern const luaL_Reg lph_inspect_functions[], lph_notify_functions[], lph_proce
 
 /* log.c */
 void lph_open_log(lph_ctx *ctx, lua_State *L);
+void lph_open_series(lph_ctx *ctx, lua_State *L);
 void lph_log_ready(lph_ctx *ctx); /* there may be lines to read */
 
 /* blocker.c: for ph_loop_tell_blocked */

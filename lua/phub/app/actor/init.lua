@@ -30,6 +30,7 @@ local time_and_random = require "phub.app.actor.time_and_random"
 local timer_names = require "phub.app.actor.timers.timer_names"
 local trace_headers = require "phub.app.trace.headers"
 require "phub.app.actor.load" -- answers the gateways of other nodes
+require "phub.app.actor.observe.log_fields"
 local trace_settings = require "phub.app.trace.settings"
 local unserved = require "phub.app.actor.base.unserved"
 

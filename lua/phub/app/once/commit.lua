@@ -99,6 +99,7 @@ end
 
 local function send_effects(self, run, has_changed, terminate)
   for _, send in ipairs(run.held) do self:send_held(send) end
+  if run.measures then self:send_held(run.measures) end
   if terminate then
     terminate()
     return refuse_unanswered(self, run)

@@ -1,6 +1,7 @@
 -- The entry to `exactly_once` (doc/dev/once_protocol.md). Other units use no other module of this directory, and change
 -- instances and runs only through their methods. In the other direction, phub.app.once calls only a host (base/host.lua).
 local actions = require "phub.app.once.effects.actions"
+local attempts = require "phub.internal.attempts"
 local backlog = require "phub.app.once.delivery.backlog"
 local call_sites = require "phub.app.once.replay.call_sites"
 local callback = require "phub.app.once.callback"
@@ -215,6 +216,14 @@ once.has_effect = journal.has_effect
 
 ---@return boolean
 function once.is_dry() return dry.examiner ~= false end
+
+-- ---- For phub.meter and phub.log
+
+attempts.current = notes.replayed_run
+attempts.trace = origins.trace
+
+-- A dry replay has stored values, which must stay out of the logs of CI.
+function attempts.is_repeating() return once.is_dry() or notes.replayed_run() ~= nil and waits.is_retracing() end
 
 -- ---- For operators
 

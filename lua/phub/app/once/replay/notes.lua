@@ -27,6 +27,14 @@ function notes.server()
   if run then return self.state, run.phase == "stepping" end
 end
 
+--- The run, if a replay would repeat the calling code: that of a callback outside its steps.
+---@return phub.once.run?
+function notes.replayed_run()
+  if not core.once_is_intercepted() then return nil end
+  local _, run = current()
+  if run and run.phase ~= "stepping" then return run end
+end
+
 --- True if a call from here gets an entry in a journal. Raises in a read, which must not call.
 ---@return boolean
 function notes.is_journalled()

@@ -1,0 +1,118 @@
+-- The program's own log lines: doc/api/meter.md. They are written at once, so they also show what a failed method has
+-- done. Logging never raises, because an error could suspend an actor.
+require "phub.internal.lua_version"
+local as_utf8 = require "phub.internal.as_utf8"
+local async = require "phub.internal.async"
+local attempts = require "phub.internal.attempts"
+local core = require "phub.core"
+local is_receiver = require "phub.internal.log".is_receiver
+local sorted_keys = require "phub.internal.sorted_keys"
+local utf8_prefix = require "phub.internal.utf8_prefix"
+
+local next = core.unordered_next
+
+local LINE_BYTES = 1000 -- of the message and the fields together: less than PH_LOG_TEXT
+local FIELDS_BYTES, VALUE_BYTES = 700, 200
+local OMITTED = '"...":true'
+
+---@param value any
+---@return string
+local function text_of(value)
+  if type(value) == "string" then return value end
+  local metatable = debug.getmetatable(value)
+  if metatable and rawget(metatable, "__tostring") then
+    local ok, text = pcall(tostring, value)
+    if ok then return text end
+  end
+  return core.text(value)
+end
+
+---@param text string
+---@param bytes integer
+---@return string  UTF-8 without a NUL
+local function shorten(text, bytes)
+  text = as_utf8(utf8_prefix(text, bytes + 4)):gsub("\0", " ")
+  if #text <= bytes then return text end
+  return utf8_prefix(text, bytes - 3) .. "..."
+end
+
+-- A value that JSON cannot hold, or that is too long, becomes text.
+---@param value any
+---@return string
+local function encode(value)
+  local json = type(value) ~= "string" and core.json_encode_small(value)
+  if json and #json <= VALUE_BYTES then return json end
+  return (core.json_encode(shorten(text_of(value), VALUE_BYTES)))
+end
+
+-- The function of a future.async works for the process that has started it.
+---@return phub.pid
+local function find_principal()
+  local pid = core.self()
+  while async.job_of(pid) do pid = async.job_of(pid).owner.pid end
+  return pid
+end
+
+---@param pid phub.pid
+---@return table<string, string>
+local function find_context(pid)
+  local context = {}
+  if attempts.actor_of then context.child, context.task = attempts.actor_of(pid) end
+  context.child = context.child or core.log_child(pid)
+  local trace = attempts.trace and attempts.trace()
+  context.trace_id = trace and trace.trace_id
+  return context
+end
+
+-- The context comes first, so that it is never omitted. A given field replaces one of the same name there.
+---@param context table<string, any>
+---@param given any
+---@return string  a JSON object
+local function encode_fields(context, given)
+  if type(given) ~= "table" then given = { value = given } end
+  local others = {}
+  for name, value in next, given do
+    local group = context[name] and context or others
+    group[shorten(text_of(name), VALUE_BYTES)] = value
+  end
+  local members, room, is_complete = {}, FIELDS_BYTES - #OMITTED - #"{}", true
+  for _, group in ipairs { context, others } do
+    for _, name in ipairs(sorted_keys(group)) do
+      local member = encode(name) .. ":" .. encode(group[name])
+      if #member < room then
+        members[#members + 1] = member
+        room = room - #member - #","
+      else
+        is_complete = false
+      end
+    end
+  end
+  if not is_complete then members[#members + 1] = OMITTED end
+  return "{" .. table.concat(members, ",") .. "}"
+end
+
+---@alias phub.log.write fun(message: any, fields?: table<string, any>)
+
+---@param level "error"|"warn"|"info"|"debug"
+---@return phub.log.write
+local function writer(level)
+  if not core.log_is_shown(level) then return function() end end
+  return function(message, fields)
+    local pid = find_principal()
+    if is_receiver(pid) or attempts.is_repeating and attempts.is_repeating() then return end
+    local json = encode_fields(find_context(pid), fields)
+    local text = utf8_prefix(text_of(message), 2 * LINE_BYTES):gsub("\n[ \t]*", " <- ")
+    core.log_program(level, shorten(text, LINE_BYTES - #json), json)
+  end
+end
+
+---@class phub.log
+local log = {
+  error = writer "error",
+  warn = writer "warn",
+  info = writer "info",
+  --- Writes only with PHUB_LOG=debug.
+  debug = writer "debug",
+}
+
+return log
