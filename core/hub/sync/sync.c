@@ -112,6 +112,12 @@ void ph__exchange(ph_hub *h, ph_member *m) {
 
 /* ---- Received state */
 
+/* A leaver stays in the roster while it holds children (roster.c). */
+static void drop_fact(ph_hub *h, ph_fact *f) {
+  if (f->owner->leaving) ph__peers_signal(h, PH_SIGNAL_REVIEW);
+  ph__fact_drop(h, f);
+}
+
 /* `passed`: the member has passed the child over, or did. Else it holds the child, or did. */
 static int fact_in(ph_hub *h, ph_member *m, ph_rows *in, bool passed) {
   const char *id;
@@ -130,7 +136,7 @@ static int fact_in(ph_hub *h, ph_member *m, ph_rows *in, bool passed) {
   if (err) return err;
   if (f.state) err = ph__fact_set(h, row, m, f.num, f.state, f.serial);
   ph_fact *known = passed ? ph__pass_find(row, m) : ph__fact_find(row, m);
-  if (!f.state && known) ph__fact_drop(h, known);
+  if (!f.state && known) drop_fact(h, known);
   if (f.state && !err) known->role = f.role;
   if (f.state && !err) known->since = f.since;
   return err;
@@ -218,7 +224,7 @@ int ph__on_snap(ph_hub *h, ph_member *m, ph_reader *r) {
     return 0;
   }
   PH_EACH_SAFE(ph_fact, f, &m->facts, in_owner)
-    if (f->gen != m->gen && !PH_BROKEN(SNAPSHOT)) ph__fact_drop(h, f);
+    if (f->gen != m->gen && !PH_BROKEN(SNAPSHOT)) drop_fact(h, f);
   /* Claims may have waited for these facts: see may_have_unknown_rival. */
   if (!m->snap_ok) ph__peers_signal(h, PH_SIGNAL_RECHECK);
   m->snap_ok = true;
