@@ -7,7 +7,7 @@ local FIRST_SEED = require "spec.support.seed"
 local CHILDREN = 20
 local LATENCY = 20
 
-local function setup(factor, migration, replaces)
+local function setup(factor, migration, replaces, model)
   local tally = {}
   function tally.start(init_ms) return phub.gen_server.start_link(tally, init_ms) end
   function tally.init(init_ms)
@@ -22,7 +22,7 @@ local function setup(factor, migration, replaces)
     function tally.alter_handover_state(_, given) return given end
   end
   package.loaded.tally = tally
-  local options = { replication_factor = factor, replication_model = "active_passive" }
+  local options = { replication_factor = factor, replication_model = model or "active_passive" }
   assert(phub.start_link {
     hub_id = "h",
     migration_strategy = phub.strategy.migration[migration] { handover = true },
@@ -86,4 +86,24 @@ for seed = FIRST_SEED, FIRST_SEED + size(2, 8) - 1 do
         end)
     end
   end
+end
+
+-- The second node has the newcomer's strategy, but keeps standbys for as long as the first one is a member.
+for _, model in ipairs { "none", "active_active" } do
+  it(("a node that joins with the model %s calls no standby before it has met the active replica"):format(model),
+    function()
+      for seed = FIRST_SEED, FIRST_SEED + size(10, 50) - 1 do
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        local factor = model == "none" and 1 or 2
+        cluster:add():run(setup, 2, "hot_swap")
+        cluster[1]:run(increment_all, 2)
+        cluster:add():run(setup, factor, "hot_swap", false, model)
+        cluster:sleep(1000)
+        local newcomer = cluster:add()
+        cluster:sleep(1000)
+        cluster:slow(0, 10 * LATENCY)
+        newcomer:run(setup, factor, "hot_swap", false, model)
+        assert.equal(2, newcomer:run(function() return phub.call("h", "t1", "add") end), "seed " .. seed)
+      end
+    end)
 end

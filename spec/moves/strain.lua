@@ -26,7 +26,6 @@ local function draw_settings(plan, pace)
   plan.latency = draw.pick(2, 30, 200)
   plan.replicas = draw.pick(1, 1, 2, 2, 3)
   plan.later_replicas = draw.chance(0.25) and math.random(2) or plan.replicas -- of the nodes that join
-  plan.ends_replication = plan.replicas > 1 and plan.later_replicas == 1
   plan.quorum = draw.chance(1 / 3) and draw.pick("static_quorum", "majority_quorum", "dynamic_quorum")
   plan.min_members = plan.quorum and 3 or 1
   plan.nodes = plan.min_members + math.random(0, 2)

@@ -173,6 +173,13 @@ bool ph__is_surplus(const ph_child *c) {
   return !ph__has_replicas(c->hub, c->row) && ph__has_only_stood_by(c);
 }
 
+bool ph__may_have_standbys(const ph_hub *h) {
+  if (ph__one_active(h)) return true;
+  PH_EACH(const ph_fact, f, &h->self.facts, in_owner)
+    if (!f->role && other_is_active(f->row, f)) return true;
+  return false;
+}
+
 bool ph__delays_replica(const ph_child *c) {
   if (!ph__own_fact(c)->role && !ph__is_surplus(c)) return false;
   for (const ph_fact *f = c->row->facts; f; f = f->next)

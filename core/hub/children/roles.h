@@ -29,7 +29,8 @@ void ph__role_claim(ph_hub *h, ph_row *r);
 void ph__role_end(ph_child *c); /* it has gone, or runs no longer */
 /* True if another instance is active, and this one has no state that is worth merging. */
 bool ph__has_only_stood_by(const ph_child *c);
-bool ph__is_surplus(const ph_child *c); /* such a standby, after replication has ended */
+bool ph__is_surplus(const ph_child *c);      /* such a standby, after replication has ended */
+bool ph__may_have_standbys(const ph_hub *h); /* also such ones */
 /* Marks a standby, which stays recognisable as one when replication has ended. */
 void ph__role_mark_standby(ph_child *c);
 /* True if a running replica waits for this instance to start: for its state, or for its end. */

@@ -63,11 +63,18 @@ static bool reads_before(const ph_fact *a, const ph_fact *b) {
   return a->owner->node->peer < b->owner->node->peer;
 }
 
+/* A node that joins goes by its own strategy until it has met the oldest member, and may not know
+ * of the active instance yet. It knows all instances that the owner knows once both have one view.
+ */
+static bool may_stand_by(const ph_hub *h, const ph_fact *f) {
+  return f->owner->may_have_standbys && !f->role && f->owner->view != h->view.hash;
+}
+
 /* After a cut two nodes may run the child, until one gives way. Messages go on to the active one,
  * if there were to be several, else to the one that has been in view for longer. If it stops, they
  * wait until it has given back what it has not read, which they would overtake, and has handed its
  * state to the next active one. So they do if it has crashed, and is to start again. */
-static ph_pid only_reader(const ph_row *r) {
+static ph_pid only_reader(const ph_hub *h, const ph_row *r) {
   const ph_fact *first = NULL;
   for (const ph_fact *f = r->facts; f; f = f->next) {
     bool back = f->state == PH_FACT_STOPPING && (f->serial == PH_GIVES_BACK || f->role);
@@ -75,7 +82,10 @@ static ph_pid only_reader(const ph_row *r) {
     if (!(runs(f) || back || again) || f->owner->phase != PH_INCLUDED) continue;
     if (!first || reads_before(f, first)) first = f;
   }
-  return first && runs(first) ? ph_pid_make(first->owner->node->index, first->serial) : 0;
+  if (!first || !runs(first)) return 0;
+  bool is_durable = r->live && r->live->spec->durable; /* so it has no standbys */
+  if (may_stand_by(h, first) && !is_durable) return 0;
+  return ph_pid_make(first->owner->node->index, first->serial);
 }
 
 bool ph__one_active(const ph_hub *h) {
@@ -86,10 +96,13 @@ bool ph__one_active(const ph_hub *h) {
 /* Where one of several instances is active, messages wait for it: it may get the state of the last
  * one. */
 ph_pid ph__row_reader(ph_hub *h, const ph_row *r) {
-  if (!ph__has_replicas(h, r)) return only_reader(r);
+  if (!ph__has_replicas(h, r)) return only_reader(h, r);
   for (const ph_fact *f = r->facts; f; f = f->next)
     if (f->role == PH_ACTS && runs(f)) return ph_pid_make(f->owner->node->index, f->serial);
-  return ph__one_active(h) ? 0 : ph_row_pid(h, r);
+  if (ph__one_active(h)) return 0;
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (may_stand_by(h, f)) return 0;
+  return ph_row_pid(h, r);
 }
 
 /* the instance that the spot is about; 0: it does not run, or is not in the view */

@@ -78,10 +78,11 @@ void ph__round_ends(ph_member *m) {
 
 void ph__send_snap(ph_hub *h, ph_member *m, bool begin) {
   ph_buf b;
-  ph__head(h, &b, PH_H_SNAP, 2);
+  ph__head(h, &b, PH_H_SNAP, 3);
   ph_w_bool(&b, begin);
   ph_w_bool(&b, ph_index_count(&h->registry.rows) == 0 && !h->statics.highest &&
                     h->registry.ended_top == 0);
+  ph_w_bool(&b, ph__may_have_standbys(h));
   if (ph__send(h, m, &b)) ph__oom(h);
 }
 
@@ -213,6 +214,7 @@ static void round_answered(ph_hub *h, ph_member *m) {
 int ph__on_snap(ph_hub *h, ph_member *m, ph_reader *r) {
   bool begin, empty;
   if (ph_r_bool(r, &begin) || ph_r_bool(r, &empty)) return PH_EMALFORMED;
+  if (ph_reader_left(r) && ph_r_bool(r, &m->may_have_standbys)) return PH_EMALFORMED;
   if (begin) {
     m->gen++;
     m->sync.spoke = true;

@@ -99,6 +99,7 @@ void ph__view_check(ph_hub *h) {
   ph__kick(h);
   if (!agreed) return; /* the next turn looks who holds that up: seal.c */
   note_returns(h);
+  PH_EACH(ph_member, m, &h->members.all, all) m->may_have_standbys = false; /* roles are known */
   ph__newcomers_agreed(h);
   ph__reserve_look_at_all(h);
   tell_distribution(h);
