@@ -88,6 +88,11 @@ void ph__gaps_free(ph_topics *ts) {
 void ph_topics_named(ph_topics *ts) {
   ts->has_published = false;
   ts->has_missed_join = false;
+  ts->is_leaving = false;
+}
+
+void ph_topics_leave(ph_topics *ts) {
+  ts->is_leaving = true;
 }
 
 void ph_topics_join_expires(ph_topics *ts) {

@@ -275,12 +275,6 @@ void ph__peer_free(ph__peer *p) {
   ph_free(p->ts->sys->env, p);
 }
 
-static bool has_reachable_peer(const ph_topics *ts) {
-  PH_EACH(const ph__peer, p, &ts->peers, all)
-    if (p->node->peer) return true;
-  return false;
-}
-
 /* A node that has lost this one reports the gap when both meet again. A node that has started in
  * the meantime knows of no gap, so this node reports the gap itself. */
 static void report_gap(ph_topics *ts, const ph_nodeent *node) {
@@ -306,9 +300,13 @@ void ph_topics_up(ph_topics *ts, ph_nodeent *node) {
 void ph_topics_down(ph_topics *ts, const ph_nodeent *node, bool graceful, bool has_ended) {
   ph__peer *p = node->topics;
   if (!p) return;
-  /* After a pause, this node may find that all others have ended since they last published. */
-  if (!graceful && (!has_ended || !has_reachable_peer(ts))) ts->may_be_cut_off = true;
-  if (!graceful && !has_ended) ph__gaps_lose(ts, node);
+  /* The node may never return to report what it has not sent. Its first message to a topic can be
+   * among that, so all topics have a gap. */
+  if (!graceful && !ts->is_leaving) ph__gaps_report(ts, node);
+  if (!graceful && !has_ended) {
+    ts->may_be_cut_off = true;
+    ph__gaps_lose(ts, node);
+  }
   /* Its subscribers may have had the kept messages, and move unseen to a node that is met next. */
   if (!graceful && ts->is_joining) {
     ph_topics_joining(ts, false);

@@ -12,7 +12,8 @@
  * subscribers of other topics.
  *
  * Left out on purpose: messages are not kept for those who subscribe later, nor counted for nodes
- * that are not in view. When such a node comes into view, its subscribers get a count of 1.
+ * that are not in view. When such a node comes into view, its subscribers get a count of 1. So do
+ * all subscribers of this node when it loses another one.
  *
  * Events are INFO messages to the subscriber, packed lists: "topic", name, message; "topic_missed",
  * name, count; and for those with `presence` "topic_joined" or "topic_left", name, pid and info of
@@ -59,6 +60,7 @@ typedef struct ph_topics {
 
   /* gaps.c */
   bool has_published;     /* as a node, a message that was not kept for the nodes yet to come */
+  bool is_leaving;        /* this node ends its links itself */
   bool has_missed_join;   /* a part of the `join` list has not answered in time */
   ph_list absent;         /* nodes that were lost, and may be running */
   uint64_t suspect_until; /* a node that is met before then may come from behind a partition, ns */
@@ -138,6 +140,7 @@ bool ph_subscribers_next(ph_topics *ts, const char *name, size_t n, ph_subscribe
 
 /* The cluster's events. */
 void ph_topics_named(ph_topics *ts);            /* this node has started */
+void ph_topics_leave(ph_topics *ts);            /* it leaves, or stops */
 void ph_topics_joining(ph_topics *ts, bool on); /* it looks for the nodes of its `join` list */
 void ph_topics_join_expires(ph_topics *ts);     /* ... and has not found all of them in time */
 bool ph_topics_have_early(const ph_topics *ts); /* True while messages wait for other nodes. */

@@ -60,7 +60,7 @@ describe("a topic on several nodes", function()
     expect_heard(c[1], "ann", "topic_joined bob, topic hello, topic again")
     expect_heard(c[2], "bob", "topic hello, topic again")
     c[2]:kill()
-    expect_heard(c[1], "ann", "topic_joined bob, topic hello, topic again, topic_left bob")
+    expect_heard(c[1], "ann", "topic_joined bob, topic hello, topic again, topic_missed 1, topic_left bob")
     expect_present(c, "ann")
   end)
 

@@ -24,20 +24,44 @@ describe("a subscriber whose node keeps another node in view", function()
     cluster[3]:start()
     cluster:heal()
     cluster:sleep(30000)
-    assert.same({ "topic_missed" }, cluster[1]:run(heard))
+    assert.same({ "topic_missed", "topic_missed" }, cluster[1]:run(heard)) -- at the loss, and at the return
   end)
 
   it("is told of no gap when the publisher only restarts", function()
     local cluster <close> = testing.cluster { nodes = 3 }
     cluster[1]:run(subscribe)
-    for _, how in ipairs { "stop", "kill" } do
-      cluster[3][how](cluster[3])
-      cluster:sleep(30000)
-      cluster[3]:start()
-      cluster:sleep(30000)
-    end
+    cluster[3]:stop()
+    cluster:sleep(30000)
+    cluster[3]:start()
+    cluster:sleep(30000)
     assert.same({}, cluster[1]:run(heard))
   end)
+
+  it("is told of no gap when its own node leaves", function()
+    local cluster <close> = testing.cluster { nodes = 3 }
+    cluster[1]:run(subscribe)
+    cluster[1]:run(function() assert(phub.node.stop()) end)
+    assert.same({}, cluster[1]:run(heard))
+  end)
+end)
+
+describe("a subscriber", function()
+  for nodes = 2, 3 do
+    it(("gets one notice when one of %d nodes crashes with an unsent message"):format(nodes), function()
+      local cluster <close> = testing.cluster { nodes = nodes }
+      cluster[1]:run(subscribe)
+      cluster:sleep(1000)
+      cluster:slow(100, 100)
+      cluster[2]:run(function() phub.topic.publish("room", "lost") end)
+      cluster[2]:kill()
+      cluster:sleep(30000)
+      assert.equal("topic_missed", table.remove(cluster[1]:run(heard)))
+      local before_return = cluster[1]:run(heard)
+      cluster[2]:start()
+      cluster:sleep(30000)
+      assert.same(before_return, cluster[1]:run(heard))
+    end)
+  end
 end)
 
 describe("a subscriber on a node whose join list does not answer", function()

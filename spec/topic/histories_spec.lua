@@ -1,5 +1,5 @@
 -- Under random faults, a durable subscriber gets each message, or a `topic_missed` in its place.
--- Nodes 1 to 4 run the hub. Nodes 5 and 6 only publish, and never crash, since their unsent messages would go with them.
+-- Nodes 1 to 4 run the hub. Nodes 5 and 6 only publish.
 local phub = require "phub"
 local testing = require "phub.testing"
 
@@ -47,6 +47,14 @@ local function take_log()
 end
 
 local function move_here() phub.migrate_child("h", "reader", phub.node.self()) end
+
+local function move_here_soon(delay)
+  phub.process.spawn(function()
+    phub.process.sleep(delay)
+    phub.migrate_child("h", "reader", phub.node.self())
+  end)
+end
+
 local function host_name() return phub.call("h", "reader", "ping", 60000) and phub.get_pid("h", "reader").node end
 local function pick(...) return (select(math.random(select("#", ...)), ...)) end
 
@@ -78,6 +86,15 @@ function History:start_spare()
   table.insert(self.members, number)
   self.cluster:sleep(15000)
   return self.cluster[number]
+end
+
+function History:repair()
+  if not self.crashed then return end
+  self.cluster:heal()
+  self.crashed:start()
+  self.cluster:sleep(15000)
+  self.crashed = nil
+  for _, number in ipairs { 5, 6, table.unpack(self.members) } do self:collect(self.cluster[number]) end
 end
 
 local steps = {}
@@ -129,7 +146,23 @@ function steps.move_in_partition(history, publisher)
   history:end_member(host, "stop")
 end
 
-local STEP_NAMES = { "restart_publisher", "fail_over_during_pause", "fail_over_slowly", "move_in_partition" }
+--- The publisher stays down until the step is checked, because its return could cause a notice too.
+function steps.crash_publisher(history, publisher)
+  local cluster = history.cluster
+  local is_silent = math.random(2) == 1 -- as when its machine fails
+  cluster:slow(1, 100)
+  if math.random(2) == 1 then cluster[pick(table.unpack(history.members))]:run(move_here_soon, math.random(300)) end
+  if is_silent then cluster:cut({ publisher.number }, { 1, 2, 3, 4, 11 - publisher.number }) end
+  for _ = 1, pick(1, 5) do publisher:run(publish, math.random(0, 100)) end
+  cluster:sleep(pick(100, 200))
+  history:collect(publisher)
+  publisher:kill()
+  history.crashed = publisher
+end
+
+local STEP_NAMES = {
+  "restart_publisher", "crash_publisher", "fail_over_during_pause", "fail_over_slowly", "move_in_partition",
+}
 
 --- Each step has ended before the next one begins, so a notice cannot stand for the message of a later step.
 local function check(log, step)
@@ -158,8 +191,11 @@ local function play(seed)
     history.log = {}
     steps[step](history, cluster[math.random(5, 6)])
     cluster:sleep(40000)
-    for _, number in ipairs { 5, 6, table.unpack(history.members) } do history:collect(cluster[number]) end
+    for _, number in ipairs { 5, 6, table.unpack(history.members) } do
+      if cluster[number] ~= history.crashed then history:collect(cluster[number]) end
+    end
     check(history.log, step)
+    history:repair()
   end
 end
 
