@@ -13,6 +13,8 @@
 
 enum { LPH_PG_FORMAT = 4, LPH_PG_OLDEST = 14, LPH_PG_WHY = PH_DB_WHY, LPH_PG_COLUMNS = 6 };
 
+#define LPH_PG_HAS_HUB "the database has a hub of this id already"
+
 typedef struct lph_pg {
   ph_env env;
   char *target; /* the connection string */
@@ -51,7 +53,11 @@ void lph_pg_deinit(lph_pg *pg);
  */
 int lph_pg_connect(lph_pg *pg) PH_MUST_CHECK; /* unless it is connected */
 int lph_pg_set_up(lph_pg *pg) PH_MUST_CHECK;  /* creates the schema. Also PH_ESTORAGENEWER */
-int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new) PH_MUST_CHECK; /* sets `identity` */
+/* Sets `identity`. PH_ESTORAGEUSED: the hub is marked. */
+int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new) PH_MUST_CHECK;
+/* The mark of an unfinished restore. PH_ESTORAGEUSED: the database has the hub already. */
+int lph_pg_mark(lph_pg *pg, ph_key hub, bool *is_new) PH_MUST_CHECK;
+int lph_pg_unmark(lph_pg *pg, ph_key hub) PH_MUST_CHECK;
 /* Also PH_EREFUSED: see ph_hub_database_replied. Updates `place`. */
 int lph_pg_execute(lph_pg *pg, ph_key request, ph_buf *reply) PH_MUST_CHECK;
 int lph_pg_command(lph_pg *pg, const char *sql) PH_MUST_CHECK; /* a constant, such as "begin" */

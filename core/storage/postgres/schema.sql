@@ -7,7 +7,7 @@ create table if not exists phub.format (version int not null);
 insert into phub.format select 3 where not exists (select from phub.format);
 
 create table if not exists phub.hub (
-  id bigint primary key, -- random, so that it also tells databases apart
+  id bigint primary key, -- random, so that it also tells databases apart. Negative: see phub.attach
   name bytea not null unique
 );
 
@@ -106,17 +106,6 @@ begin
   if has_function_privilege('pg_control_system()', 'execute') then
     place := hashint8extended(place, (select system_identifier from pg_control_system()));
   end if;
-end $$;
-
--- The id of a hub, which is added if it is new.
-create or replace function phub.attach(hub_name bytea,
-  out hub_id bigint, out is_new boolean, out place bigint)
-language plpgsql as $$
-begin
-  insert into phub.hub values (1 + floor(random() * 2 ^ 52), hub_name) on conflict (name) do nothing;
-  is_new := found;
-  select id into strict hub_id from phub.hub where name = hub_name;
-  place := phub.place();
 end $$;
 
 -- Fails unless a second connection may query the fields of this hub.

@@ -191,5 +191,6 @@ const luaL_Reg lph_client_functions[] = {{"database_read", database_read},
                                          {"storage_import", lph_storage_import},
                                          {"storage_export", lph_storage_export},
                                          {"backup_import", lph_backup_import},
+                                         {"backup_mark", lph_backup_mark},
                                          {"snapshots_export", lph_snapshots_export},
                                          {NULL, NULL}};

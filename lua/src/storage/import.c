@@ -56,9 +56,10 @@ static int begin(import *x) {
   if (!err) err = lph_pg_set_up(&x->pg);
   if (!err) err = lph_pg_command(&x->pg, CLOSE_CRASHED_SESSIONS);
   if (!err) err = lph_pg_command(&x->pg, "begin");
+  if (!err) err = lph_pg_unmark(&x->pg, (ph_key){x->hub, x->hub_len});
   if (!err) err = lph_pg_attach(&x->pg, (ph_key){x->hub, x->hub_len}, &is_new);
   if (err) return fail(x, err, x->pg.why);
-  return is_new ? 0 : fail(x, PH_ESTORAGEUSED, "the database has a hub of this id already");
+  return is_new ? 0 : fail(x, PH_ESTORAGEUSED, LPH_PG_HAS_HUB);
 }
 
 /* The database is touched only once the storage has passed its checks. */
@@ -280,4 +281,23 @@ int lph_backup_import(lua_State *L) {
   x.bodies = lph_opt_bodies(L, 4);
   x.export.write = x.function ? pass_bytes : write_with_bodies;
   return run(&x, x.function ? NULL : luaL_checkstring(L, 3));
+}
+
+int lph_backup_mark(lua_State *L) {
+  lph_pg pg = {0};
+  ph_key hub;
+  bool is_new = false;
+  const char *target = luaL_checkstring(L, 1);
+  hub.p = luaL_checklstring(L, 2, &hub.n);
+  int err = lph_pg_init(&pg, target);
+  if (!err) err = lph_pg_connect(&pg);
+  pg.is_patient = true;
+  if (!err) err = lph_pg_set_up(&pg);
+  if (!err) err = lua_toboolean(L, 3) ? lph_pg_mark(&pg, hub, &is_new) : lph_pg_unmark(&pg, hub);
+  char why[LPH_PG_WHY];
+  memcpy(why, pg.why, sizeof why);
+  lph_pg_deinit(&pg);
+  if (err) return lph_error(L, err, "%s", *why ? why : ph_err_text(err));
+  lua_pushboolean(L, is_new);
+  return 1;
 }

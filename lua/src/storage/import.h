@@ -18,5 +18,8 @@ int lph_snapshots_export(lua_State *L);
  * is a connection string, or a function that gets each request for the database instead, with its
  * stubs, and returns true. */
 int lph_backup_import(lua_State *L);
+/* backup_mark(connection string, hub id, is_set) -> whether it has added a mark; or nil, err. See
+ * lph_pg_mark. It blocks. */
+int lph_backup_mark(lua_State *L);
 
 #endif
