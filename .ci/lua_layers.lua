@@ -43,8 +43,8 @@ local LAYERS = {
 local PARTS = {
   -- Instances and runs; the journal; receipts, keys and the outbox; what a callback's calls, steps and sleeps do.
   once = { "base", "replay", "delivery", "effects" },
-  -- Callbacks for warnings and progress; one file; a directory of points; the nodes' side; the command's side.
-  backup = { "notices", "format", "archive", "node", "client" },
+  -- Two helpers; one file; a directory of points; the nodes' side; the command's side.
+  backup = { "notices", "close_all", "format", "archive", "node", "client" },
   -- `tasks` and `presence` are the side of the program's actor, and `hidden` has phub's own actors.
   actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "image", "server",
     "hidden_types", "hidden" },

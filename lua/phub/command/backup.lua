@@ -1,4 +1,4 @@
--- `phub backup`: writes one hub, as it is at one instant, to a file.
+-- `phub backup`: writes the hubs, as they are at one instant, to a file.
 local backup_session = require "phub.backup.client.session"
 local check_file_name = require "phub.command.base.check_file_name"
 local command = require "phub.command"
@@ -10,16 +10,35 @@ local timestamp = require "phub.internal.timestamp"
 
 local DEFAULT_TIMEOUT = "30"
 
+---@param result phub.backup.result
 ---@param summary phub.backup.summary
 ---@param prints_json? boolean
-local function show(summary, prints_json)
+local function show(result, summary, prints_json)
   if prints_json then
-    out.json { hub = summary.hub, file = summary.file, bytes = summary.bytes, children = summary.children,
+    out.json { hub = summary.hub, file = result.file, bytes = summary.bytes, children = summary.children,
       states = summary.states, warnings = summary.warnings, missing = summary.gaps,
-      time = timestamp.utc(summary.time) }
+      unreachable = result.unreachable[1] and result.unreachable, time = timestamp.utc(summary.time) }
   else
-    out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, summary.file,
+    out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, result.file,
       summary.children, summary.states, backup_session.size(summary.bytes))))
+  end
+end
+
+---@param result phub.backup.result
+---@param prints_json? boolean
+local function report(result, prints_json)
+  take.warn_of_other_hubs(result)
+  if result.unreachable[1] then
+    local nodes = table.concat(result.unreachable, ", ")
+    out.complain("the backup lacks any hub that runs only on these unreachable nodes: " .. nodes)
+  end
+  for _, summary in ipairs(result.hubs) do
+    local hub = result.hubs[2] and summary.hub
+    local prefix = hub and ("hub %s: "):format(hub) or ""
+    local remedy = result.has_gaps and "" or "; the backup is complete all the same"
+    for _, warning in ipairs(summary.warnings or {}) do out.complain(prefix .. warning .. remedy) end
+    show(result, summary, prints_json)
+    gaps.warn(assert(result.file), summary.gaps, hub)
   end
 end
 
@@ -32,17 +51,15 @@ local function run(given, link)
   if given.archive then return require "phub.command.archive.archiver"(given, link, seconds * 1000) end
   local objection = check_file_name(path)
   if objection then return command.misused(("%s: %s"):format(path, objection)) end
-  local summary, err = take.file(link, path, { hub = given.hub, timeout_ms = seconds * 1000, is_kept = true })
-  if not summary then
+  local options = { hub = given.hub, takes_all = not given.hub, timeout_ms = seconds * 1000, is_kept = true }
+  local result, err = take.file(link, path, options)
+  if not result then
     local code = command.failed(assert(err))
     out.complain "no backup was written"
     return code
   end
-  local remedy = summary.gaps and "" or "; the backup is complete all the same"
-  for _, warning in ipairs(summary.warnings or {}) do out.complain(warning .. remedy) end
-  show(summary, given.json)
-  if not summary.gaps then return command.DONE end
-  gaps.warn(assert(summary.file), summary.gaps)
+  report(result, given.json)
+  if not result.has_gaps then return command.DONE end
   out.complain(path .. " is left as it was. `phub status` says what to do")
   return command.NO
 end
@@ -69,7 +86,7 @@ local function check(given)
 end
 
 return {
-  summary = "writes a running hub, as it is at one instant, to a file or an archive",
+  summary = "writes the running hubs, as they are at one instant, to a file or an archive",
   notes = [[
 The cluster keeps serving. With directories, commits pause for less than a second, unless a slower disk is needed.
 The command needs room beside FILE for a copy of each node's storage. FILE gets its name, with mode 600, only when it
@@ -81,7 +98,7 @@ An archive is a directory of points, each with only what has changed. Its files 
   check = check,
   asks = true,
   options = {
-    hub = { value = "ID", help = "the hub, if several have a storage" },
+    hub = { value = "ID", help = "take only this hub. An archive needs it if several have a storage" },
     archive = { value = "DIR", help = "add a point to this archive, instead of writing FILE" },
     every = { value = "DURATION", help = "with --archive: keep running, and add a point at this interval" },
     keep = { value = "DURATION", help = "with --archive: delete what is not needed to go back so far" },

@@ -33,6 +33,20 @@ function readiness.leave() leaving = true end
 ---@return boolean
 function readiness.is_leaving() return leaving end
 
+local connecting = 0
+local Connecting = { __close = function() connecting = connecting - 1 end }
+
+--- A hub waits for its database before it starts, until the result is closed.
+---@return table
+function readiness.begin_connecting()
+  connecting = connecting + 1
+  return setmetatable({}, Connecting)
+end
+
+--- True while the node may run only some of its program's hubs.
+---@return boolean
+function readiness.are_hubs_changing() return is_loading or leaving or connecting > 0 end
+
 ---@type table<string, string>  by the id of a hub
 local directories = {}
 readiness.directories = directories

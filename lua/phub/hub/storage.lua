@@ -84,6 +84,7 @@ end
 ---@return userdata?  closes the connection, unless a hub has taken it
 function storage.connect(checked)
   if not checked.database or not pcall(core.check_wait) then return nil end
+  local _ <close> = readiness.begin_connecting()
   checked.client = core.client_open(checked.database, checked.hub_id)
   while checked.client and core.client_connects(checked.client) do core.sleep(CONNECT_MS) end
   return checked.client

@@ -174,7 +174,8 @@ function damaged:back_up(node)
     phub.node.connect(name)
     local remote <close> = require "phub.backup.client.session".open(link, "actors")
     local are_open = remote and remote:ask("snapshot", remote.id, remote.plan, nil, remote.plan.unflushed)
-    local summary = are_open and require "phub.backup.client.snapshots"(remote, writer, workspace)
+    local copies <close> = are_open and require "phub.backup.client.snapshots"(remote)
+    local summary = copies and not copies:download(workspace .. "/") and copies:export(writer)
     if summary then return table.concat(writer), summary.gaps end
   end)
   if not entries then return false end

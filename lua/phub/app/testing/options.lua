@@ -29,7 +29,7 @@ local function read_backup(options)
   if type(options.actors) == "table" and options.actors.storage ~= nil then
     return nil, "a backup of either storage is restored into directories: leave out storage"
   end
-  local backup, problem = require "phub.backup.format.file".read(options.from)
+  local backup, problem = require "phub.backup.format.file".read(options.from, "actors")
   if backup and backup.hub ~= "actors" then return nil, ("a backup of hub %s has no actors"):format(backup.hub) end
   return backup, problem
 end

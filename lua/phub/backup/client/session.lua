@@ -23,6 +23,7 @@ local Remote = {}
 Remote.__index = Remote
 
 function Remote:__close()
+  if self.is_closed then return end
   self.is_closed = true
   self.link:ask({ "backup", "all", self.plan.nodes, "close", self.id }, CLOSE_MS)
 end
@@ -142,21 +143,28 @@ function Remote:collect(send)
   end
 end
 
---- Opens a session on the nodes that have the hub's data.
+--- Opens a session on the nodes of a plan.
 ---@param link phub.command.link
----@param hub? string
----@param is_backup? boolean  stalled and refused nodes may be left out
+---@param plan phub.backup.plan
 ---@return phub.backup.remote?, phub.error?
-function backup_session.open(link, hub, is_backup)
-  local plan, err = link:ask { "backup", "plan", hub or false, is_backup }
-  if not plan then return nil, err end
-  local are_nodes_supported = plan.loaders or plan.has_database and plan.writes_several
-  if not is_backup and not are_nodes_supported then return nil, release.refusal "a node" end
+function backup_session.start(link, plan)
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
   local ok, problem = remote:open()
   if not ok then return nil, problem end
   core.spawn(function() remote:keep_alive() end)
   return remote
+end
+
+--- Opens a session for a restore, on all nodes of the hub.
+---@param link phub.command.link
+---@param hub? string
+---@return phub.backup.remote?, phub.error?
+function backup_session.open(link, hub)
+  local plan, err = link:ask { "backup", "plan", hub or false }
+  if not plan then return nil, err end
+  local are_nodes_supported = plan.loaders or plan.has_database and plan.writes_several
+  if not are_nodes_supported then return nil, release.refusal "a node" end
+  return backup_session.start(link, plan)
 end
 
 ---@param node string

@@ -13,9 +13,14 @@ local IS_DAMAGE = { storage_damaged = true, storage_failed = true, storage_versi
 ---@field problem? phub.error  a usable one may have damaged rows
 ---@field is_unflushed? boolean  its last changes come from the memory of its node
 
----@param snapshots phub.backup.snapshot[]
-local function remove_copies(snapshots)
-  for _, snapshot in ipairs(snapshots) do core.remove_storage_directory(snapshot.folder) end
+---@class phub.backup.copies  of the snapshots of one hub
+---@field [integer] phub.backup.snapshot
+---@field remote phub.backup.remote
+local Copies = {}
+Copies.__index = Copies
+
+function Copies:__close()
+  for _, snapshot in ipairs(self) do core.remove_storage_directory(snapshot.folder) end
 end
 
 --- Makes the write that the node's disk has refused in the copy instead.
@@ -122,27 +127,36 @@ local function explain(err, problems)
   return core.error(err.code, message)
 end
 
----@param remote phub.backup.remote
----@param writer phub.backup.writer
----@param workspace string  a directory for the copies of the snapshots, which are open
----@return phub.backup.summary?, phub.error?
-return function(remote, writer, workspace)
-  local snapshots <close> = setmetatable({}, { __close = remove_copies })
-  for i, node in ipairs(remote.plan.nodes) do
-    snapshots[i] = { node = node, folder = ("%s/%d"):format(workspace, i), is_usable = false }
-    local problem = download(remote, snapshots[i])
-    if problem then return nil, core.error("io", ("%s, on this host: %s"):format(workspace, problem)) end
+---@param prefix string  of the copies' folders
+---@return phub.error?
+function Copies:download(prefix)
+  for i, node in ipairs(self.remote.plan.nodes) do
+    self[i] = { node = node, folder = prefix .. i, is_usable = false }
+    local problem = download(self.remote, self[i])
+    if problem then return core.error("io", ("%s, on this host: %s"):format(self[i].folder, problem)) end
   end
-  for _, snapshot in ipairs(snapshots) do check(remote, snapshot) end
+  return nil
+end
+
+--- Needs no session, since it may block for longer than the nodes keep one open.
+---@param writer phub.backup.writer
+---@return phub.backup.summary?, phub.error?
+function Copies:export(writer)
+  local remote = self.remote
+  for _, snapshot in ipairs(self) do check(remote, snapshot) end
   local progress = backup_session.progress "writing the file"
   local ruined = {}
-  local summary, failure = export(snapshots, function(entries)
+  local summary, failure = export(self, function(entries)
     progress(#entries)
     return writer:write(entries)
   end, ruined)
-  local problems = list_problems(snapshots)
+  local problems = list_problems(self)
   for _, line in ipairs(remote.plan.left_out) do table.insert(problems, line) end
   if not summary then return nil, explain(assert(failure), problems) end
   if problems[1] then summary.warnings = problems end
   return gaps.find(remote.link, remote.plan.hub, summary, ruined)
 end
+
+---@param remote phub.backup.remote  whose snapshots are open
+---@return phub.backup.copies
+return function(remote) return setmetatable({ remote = remote }, Copies) end

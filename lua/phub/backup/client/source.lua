@@ -25,6 +25,7 @@ local sources = {
 ---@field visit fun(self: any, child: phub.backup.child, hub: string)
 
 ---@class phub.backup.request
+---@field hub? string  which to read if the file has several
 ---@field time? integer  nil: the newest point
 ---@field timeline? integer
 ---@field keeps? phub.backup.filter  nil: all entries, with stubs for the bodies of segments
@@ -121,11 +122,12 @@ local function scan_point(path, request, each)
 end
 
 ---@param path string
+---@param request phub.backup.request
 ---@param each fun(entries: string)
 ---@return table?
 ---@return string? problem
-local function scan_file(path, _, each)
-  local found, problem = backup_file.scan(path, each) ---@type table?, string?
+local function scan_file(path, request, each)
+  local found, problem = backup_file.scan(path, each, request.hub) ---@type table?, string?
   if not found then return nil, problem end
   found.utc = timestamp.utc(found.time * 1000)
   found.label = found.utc
@@ -161,7 +163,7 @@ local function read(path, request, sorter, bodies)
     progress(#entries)
   end)
   if not found then error(problem, 0) end
-  gaps.warn(path, found.gaps)
+  gaps.warn(path, found.gaps, found.is_joint and found.hub or nil)
   if not request.keeps then backup_session.progress "sorting the children" end
   if observer then
     for child in children(function() return observed:read() end) do observer:visit(child, found.hub) end
@@ -188,6 +190,25 @@ function sources.read(path, request)
   if sorter then sorter:__close() end
   if bodies then bodies:__close() end
   return nil, tostring(result)
+end
+
+--- The hubs of a file or an archive, without reading their entries.
+---@param path string
+---@param request phub.backup.request
+---@return string[]?
+---@return string? problem
+function sources.hubs(path, request)
+  if catalog.is_directory(path) then
+    local archive, problem = catalog.read(path)
+    if not archive then return nil, problem end
+    local point, objection = choose(archive, request.time, request.timeline)
+    if not point then return nil, objection end
+    return backup_file.hubs(archive:path(point.name))
+  end
+  local real_path, kind = core.real_path(path)
+  local is_absent = not real_path and not core.file_owner(path)
+  if kind == "file" or is_absent then return backup_file.hubs(path) end
+  return nil, path .. ": HUB=PLACE needs a readable regular file, since a pipe can be read only once"
 end
 
 --- True if the temporary files have failed, and the source is no pipe.

@@ -12,15 +12,16 @@ entries.visit_complete = backup_file.visit
 
 --- Raises if the file is damaged.
 ---@param path string
+---@param hub string  which to read if the file has several
 ---@param visit phub.check.visitor
 ---@param count_bytes fun(bytes: integer)
 ---@return phub.backup.description
-function entries.each(path, visit, count_bytes)
+function entries.each(path, hub, visit, count_bytes)
   local contents, problem = backup_file.scan(path, function(block)
     backup_file.visit(block, visit)
     count_bytes(#block)
     core.sleep(0)
-  end)
+  end, hub)
   if not contents then error(problem, 0) end
   return contents
 end

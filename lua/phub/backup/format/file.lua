@@ -1,10 +1,10 @@
 -- The file of a single backup, or of a point of an archive. doc/dev/backup_design.md has the formats.
+local blocks = require "phub.backup.format.blocks"
 local core = require "phub.core"
 
 local backup_file = {}
 
-local MAGIC, NEWEST_VERSION = "phub backup\n", 2
-local BLOCK_BYTES, DIGEST_BYTES = 1 << 20, 32
+local JOINT_VERSION = 3 -- an index, and then an ordinary backup of each hub
 local HEADER, TRAILER, GAP = ">i8s4", ">i8i8", ">s4s4"
 local POSITION = ">s4s4i8i8B"
 local ENTRY_HEAD_BYTES, LENGTH_BYTES = 9, 4
@@ -21,7 +21,12 @@ backup_file.ENTRY = ">c1i8s4s4s4"
 ---@class phub.backup.header
 ---@field hub string
 ---@field time integer  when the backup was taken, in seconds since 1970
+---@field is_joint? true  the file has other hubs too
 ---@field position? phub.backup.position
+
+---@class phub.backup.index  of a joint backup
+---@field hubs string[]
+---@field time integer
 
 ---@class phub.backup.description: phub.backup.header
 ---@field children integer
@@ -31,12 +36,6 @@ backup_file.ENTRY = ">c1i8s4s4s4"
 
 ---@class phub.backup.contents: phub.backup.description
 ---@field entries string
-
--- Each checksum covers the one before, so no block can be missing or out of place.
----@param previous string
----@param block string
----@return string
-local function checksum(previous, block) return core.digest("sha256", previous .. block) end
 
 -- ---- writing -------------------------------------------------------------------------------------
 
@@ -63,8 +62,9 @@ end
 
 ---@param block string
 function Writer:put_block(block)
-  self.previous = checksum(self.previous, block)
-  self:put((">s4"):pack(block) .. self.previous)
+  local bytes
+  bytes, self.previous = blocks.pack(self.previous, block)
+  self:put(bytes)
 end
 
 ---@param entries string
@@ -75,7 +75,7 @@ function Writer:write(entries)
     self.partial_entry = bytes:sub(core.entries_length(bytes, self.damaged) + 1)
     if self.unmatched_segments then core.match_segments(bytes, self.unmatched_segments) end
   end
-  for at = 1, #entries, BLOCK_BYTES do self:put_block(entries:sub(at, at + BLOCK_BYTES - 1)) end
+  for at = 1, #entries, blocks.BYTES do self:put_block(entries:sub(at, at + blocks.BYTES - 1)) end
   return not self.problem
 end
 
@@ -93,6 +93,24 @@ function Writer:finish(children, states, gaps)
 end
 
 ---@param path string
+---@param mode "wb"|"ab"
+---@param version integer
+---@param header string  the first block
+---@param may_have_segments? boolean
+---@return phub.backup.writer?
+---@return string? problem
+local function open_writer(path, mode, version, header, may_have_segments)
+  local file, problem = io.open(path, mode)
+  if not file then return nil, problem end
+  local start = blocks.start(version)
+  local writer = setmetatable({ file = file, previous = start, bytes = 0, partial_entry = "" }, Writer)
+  writer.damaged = may_have_segments and {} or nil
+  writer:put(start)
+  writer:put_block(header)
+  return writer
+end
+
+---@param path string
 ---@param hub string
 ---@param time integer
 ---@param position? phub.backup.position
@@ -100,57 +118,36 @@ end
 ---@return phub.backup.writer?
 ---@return string? problem
 function backup_file.create(path, hub, time, position, may_have_segments)
-  local file, problem = io.open(path, "wb")
-  if not file then return nil, problem end
-  local start = MAGIC .. (">I4"):pack((position or may_have_segments) and 2 or 1)
-  local writer = setmetatable({ file = file, previous = start, bytes = 0, partial_entry = "" }, Writer)
-  writer.damaged = may_have_segments and {} or nil
-  writer:put(start)
   local header = HEADER:pack(time, hub)
   if position then
     header = header .. POSITION:pack(position.name, position.previous, position.cluster, position.first_kept,
       position.is_incomplete and 1 or 0)
   end
-  writer:put_block(header)
-  return writer
+  return open_writer(path, "wb", (position or may_have_segments) and 2 or 1, header, may_have_segments)
 end
+
+--- Begins a joint backup. `append` then adds these hubs, in this order and with this time.
+---@param path string
+---@param hubs string[]
+---@param time integer
+---@return string? problem
+function backup_file.create_index(path, hubs, time)
+  local index = { (">i8"):pack(time) }
+  for _, hub in ipairs(hubs) do table.insert(index, (">s4"):pack(hub)) end
+  local writer, problem = open_writer(path, "wb", JOINT_VERSION, table.concat(index))
+  if not writer then return problem end
+  local _, failure = writer.file:close()
+  return writer.problem or failure --[[@as string?]]
+end
+
+---@param path string
+---@param hub string
+---@param time integer
+---@return phub.backup.writer?
+---@return string? problem
+function backup_file.append(path, hub, time) return open_writer(path, "ab", 2, HEADER:pack(time, hub), true) end
 
 -- ---- reading -------------------------------------------------------------------------------------
-
----@param start string  the first bytes of a file
----@return string? problem
-local function check_start(start)
-  if start:find "^SQLite format 3" then
-    return "this is the database of one node, and no file of phub backup; use it as hub.db in that node's directory"
-  elseif #start < #MAGIC + 4 and MAGIC:find(start:sub(1, #MAGIC), 1, true) == 1 then
-    return "the file is cut off"
-  elseif start:sub(1, #MAGIC) ~= MAGIC then
-    return "this is no file of phub backup"
-  end
-  local version = (">I4"):unpack(start, #MAGIC + 1)
-  if version >= 1 and version <= NEWEST_VERSION then return nil end
-  return ("the backup has format %d, and this release reads formats up to %d"):format(version, NEWEST_VERSION)
-end
-
----@class phub.backup.reader
----@field file file*
----@field previous string  the last checksum
-
----@param reader phub.backup.reader
----@return string? block
----@return string? problem
-local function read_block(reader)
-  local prefix, failure = reader.file:read(4)
-  if not prefix or #prefix < 4 then return nil, failure or "the file is cut off" end
-  local length = (">I4"):unpack(prefix)
-  if length > BLOCK_BYTES then return nil, "the file is damaged" end
-  local rest, problem = reader.file:read(length + DIGEST_BYTES)
-  if not rest or #rest < length + DIGEST_BYTES then return nil, problem or "the file is cut off or damaged" end
-  local block = rest:sub(1, length)
-  reader.previous = checksum(reader.previous, block)
-  if reader.previous ~= rest:sub(length + 1) then return nil, "the file is damaged: a checksum is wrong" end
-  return block
-end
 
 --- Raises if the block is malformed.
 ---@param trailer string
@@ -179,19 +176,38 @@ local function unpack_header(block)
     first_kept = first_kept, is_incomplete = flag ~= 0 } }
 end
 
+--- Raises if the block is malformed.
+---@param block string
+---@return phub.backup.index
+local function unpack_index(block)
+  local time, at = (">i8"):unpack(block)
+  local hubs = {}
+  repeat
+    hubs[#hubs + 1], at = (">s4"):unpack(block, at)
+  until at > #block
+  return { hubs = hubs, time = time }
+end
+
+---@param reader phub.backup.reader
+---@return any  a phub.backup.header, or a phub.backup.index
+---@return string? problem
+local function read_first_block(reader)
+  local version, problem = blocks.read_start(reader)
+  if not version then return nil, problem end
+  local block, failure = blocks.read(reader)
+  if not block then return nil, failure end
+  local ok, first = pcall(version == JOINT_VERSION and unpack_index or unpack_header, block)
+  if not ok then return nil, "the file is damaged" end
+  return first
+end
+
 ---@param reader phub.backup.reader
 ---@return phub.backup.header?
 ---@return string? problem
 local function read_header(reader)
-  local start, problem = reader.file:read(#MAGIC + 4)
-  problem = problem or check_start(start or "")
-  if problem then return nil, problem end
-  reader.previous = start
-  local block, failure = read_block(reader)
-  if not block then return nil, failure end
-  local ok, header = pcall(unpack_header, block)
-  if not ok then return nil, "the file is damaged" end
-  return header
+  local header, problem = read_first_block(reader)
+  if header and header.hubs then return nil, "the file is no point of an archive, since it has several hubs" end
+  return header, problem
 end
 
 ---@param bytes string  the beginning of an entry
@@ -212,7 +228,7 @@ end
 local function read_entries(reader, each)
   local parts, missing = {}, 0 -- a large entry is joined once, when all of its blocks are there
   while true do
-    local block, problem = read_block(reader)
+    local block, problem = blocks.read(reader)
     if not block then return problem end
     if block == "" then return parts[1] and "the file is damaged: its last entry is cut off" end
     table.insert(parts, block)
@@ -231,21 +247,30 @@ local function read_entries(reader, each)
   end
 end
 
+--- Reads what follows a header.
 ---@param reader phub.backup.reader
+---@param header phub.backup.header
 ---@param each fun(entries: string)
 ---@return phub.backup.description?
 ---@return string? problem
-local function read_all(reader, each)
-  local header, problem = read_header(reader)
-  problem = problem or read_entries(reader, each)
-  if not header or problem then return nil, problem end
-  local trailer, failure = read_block(reader)
+local function read_body(reader, header, each)
+  local problem = read_entries(reader, each)
+  if problem then return nil, problem end
+  local trailer, failure = blocks.read(reader)
   if not trailer then return nil, failure end
-  if reader.file:read(0) then return nil, "the file is damaged: bytes follow its end" end
   local ok, children, states, gaps = pcall(unpack_trailer, trailer)
   if not ok then return nil, "the file is damaged" end
   return { hub = header.hub, time = header.time, position = header.position, children = children, states = states,
-    gaps = gaps, identity = ((">i8"):unpack(reader.previous)) }
+    gaps = gaps, is_joint = header.is_joint, identity = ((">i8"):unpack(reader.previous)) }
+end
+
+--- Checks only the trailer, except in a pipe.
+---@param reader phub.backup.reader
+---@return string? problem
+local function skip_body(reader)
+  local problem
+  if reader.file:seek() then problem = blocks.skip(reader) else problem = read_entries(reader, function() end) end
+  return problem or select(2, blocks.read(reader))
 end
 
 ---@param reader phub.backup.reader
@@ -253,16 +278,54 @@ end
 ---@return string? problem
 local function skip_entries(reader)
   local header, problem = read_header(reader)
-  if not header then return nil, problem end
-  repeat
-    local prefix = reader.file:read(LENGTH_BYTES) or ""
-    if #prefix < LENGTH_BYTES then return nil, "the file is cut off or damaged" end
-    local length = (">I4"):unpack(prefix)
-    reader.file:seek("cur", length)
-    reader.previous = reader.file:read(DIGEST_BYTES) or ""
-  until length == 0
-  local trailer, failure = read_block(reader)
-  return trailer and header, failure
+  problem = problem or skip_body(reader)
+  if problem then return nil, problem end
+  return header
+end
+
+---@param reader phub.backup.reader
+---@param index phub.backup.index
+---@param each fun(entries: string)
+---@param wanted string|true|nil  a hub, or all
+---@return phub.backup.description[]?
+---@return string? problem
+local function read_joint(reader, index, each, wanted)
+  local names = table.concat(index.hubs, ", ")
+  if not wanted then return nil, ("a backup of several hubs (%s) must be a regular file"):format(names) end
+  local found = {}
+  for _, hub in ipairs(index.hubs) do
+    local header, problem = read_first_block(reader)
+    if not header then return nil, problem end
+    if header.hub ~= hub or header.time ~= index.time then return nil, "the file is damaged: its index is wrong" end
+    header.is_joint = true
+    if wanted == true or wanted == hub then
+      found[#found + 1], problem = read_body(reader, header, each)
+    else
+      problem = skip_body(reader)
+    end
+    if problem then return nil, problem end
+  end
+  if not found[1] then return nil, ("the backup has no hub %s, only %s"):format(wanted, names) end
+  return found
+end
+
+---@param reader phub.backup.reader
+---@param each fun(entries: string)
+---@param wanted string|true|nil  of a joint backup
+---@return phub.backup.description[]?
+---@return string? problem
+local function read_all(reader, each, wanted)
+  local first, problem = read_first_block(reader)
+  if not first then return nil, problem end
+  local found = {} ---@type phub.backup.description[]?
+  if first.hubs then
+    found, problem = read_joint(reader, first, each, wanted)
+  else
+    found[1], problem = read_body(reader, first, each)
+  end
+  if problem then return nil, problem end
+  if reader.file:read(0) then return nil, "the file is damaged: bytes follow its end" end
+  return found
 end
 
 ---@param path string
@@ -287,24 +350,55 @@ function backup_file.header(path) return with_reader(path, read_header) end
 ---@return string? problem
 function backup_file.skim(path) return with_reader(path, skip_entries) end
 
+--- The hubs of a regular file. It reads only the first block.
+---@param path string
+---@return string[]?
+---@return string? problem
+function backup_file.hubs(path)
+  local first, problem = with_reader(path, read_first_block)
+  return first and (first.hubs or { first.hub }), problem
+end
+
 --- Checks the whole file in constant memory. It may hold only differences.
 ---@param path string
 ---@param each fun(entries: string)  gets whole entries, after their check
 ---@return phub.backup.description?
 ---@return string? problem
-function backup_file.scan_any(path, each) return with_reader(path, read_all, each) end
+function backup_file.scan_any(path, each)
+  local found, problem = with_reader(path, read_all, each)
+  return found and found[1], problem
+end
+
+---@param path string
+---@param each fun(entries: string)
+---@param wanted string|true|nil
+---@return phub.backup.description[]?
+---@return string? problem
+local function scan_whole(path, each, wanted)
+  local found, problem = with_reader(path, read_all, each, wanted)
+  local position = found and found[1].position
+  local is_difference = position and position.name:find "%.diff$"
+  if is_difference then return nil, path .. ": this file has only differences; give the directory of its archive" end
+  return found, problem
+end
 
 --- The same for a file that must hold a whole hub.
 ---@param path string
 ---@param each fun(entries: string)
+---@param hub? string  which to read if the file has several
 ---@return phub.backup.description?
 ---@return string? problem
-function backup_file.scan(path, each)
-  local found, problem = backup_file.scan_any(path, each)
-  local is_difference = found and found.position and found.position.name:find "%.diff$"
-  if is_difference then return nil, path .. ": this file has only differences; give the directory of its archive" end
-  return found, problem
+function backup_file.scan(path, each, hub)
+  local found, problem = scan_whole(path, each, hub)
+  return found and found[1], problem
 end
+
+--- The same for all hubs of the file.
+---@param path string
+---@param each fun(entries: string)
+---@return phub.backup.description[]?
+---@return string? problem
+function backup_file.scan_hubs(path, each) return scan_whole(path, each, true) end
 
 --- For whole entries.
 ---@param entries string
@@ -324,19 +418,20 @@ end
 function backup_file.is_backup(path)
   if select(2, core.real_path(path)) ~= "file" then return false end -- closing a named pipe would discard its contents
   local file <close> = io.open(path, "rb")
-  return file ~= nil and file:read(#MAGIC) == MAGIC
+  return file ~= nil and file:read(#blocks.MAGIC) == blocks.MAGIC
 end
 
---- Reads and checks the whole file.
+--- Reads and checks a whole hub.
 ---@param path string
+---@param hub? string  which to read if the file has several
 ---@return phub.backup.contents?
 ---@return string? problem
-function backup_file.read(path)
-  local blocks = {}
-  local description, problem = backup_file.scan(path, function(block) table.insert(blocks, block) end)
+function backup_file.read(path, hub)
+  local parts = {}
+  local description, problem = backup_file.scan(path, function(entries) table.insert(parts, entries) end, hub)
   if not description then return nil, problem end
   local contents = description --[[@as phub.backup.contents]]
-  contents.entries = table.concat(blocks)
+  contents.entries = table.concat(parts)
   return contents
 end
 

@@ -100,9 +100,10 @@ end
 --- Names the gaps on standard error, if there are any.
 ---@param path string
 ---@param list? phub.backup.gap[]
-function gaps.warn(path, list)
+---@param hub? string  if the file has several
+function gaps.warn(path, list, hub)
   if not list then return end
-  notices.warn(path .. " is incomplete:")
+  notices.warn(hub and ("hub %s in %s is incomplete:"):format(hub, path) or path .. " is incomplete:")
   for _, gap in ipairs(list) do
     local texts = TEXTS[gap.kind] or TEXTS.lost
     notices.warn("  " .. (gap.id and texts.named:format(gap.id) or texts.unnamed))

@@ -194,6 +194,22 @@ local function on_all(nodes, ms, ...)
   return sessions.ask_all(nodes, ms, "step", ...)
 end
 
+--- Pauses each member, and opens its snapshot.
+---@param id string
+---@param plan phub.backup.plan
+---@param pause_ms integer
+---@param unflushed? table<string, true>
+---@return true?, phub.error?
+function directories.pause_all(id, plan, pause_ms, unflushed)
+  return on_all(plan.nodes, pause_ms, id, "snapshot", plan.members, pause_ms, unflushed)
+end
+
+--- Fails unless each member has stayed paused.
+---@param id string
+---@param plan phub.backup.plan
+---@return true?, phub.error?
+function directories.resume_all(id, plan) return on_all(plan.nodes, ANSWER_MS, id, "resume") end
+
 --- Opens a snapshot on each member. They are valid only if all members were paused at the same time.
 ---@param id string
 ---@param plan phub.backup.plan
@@ -201,9 +217,8 @@ end
 ---@param unflushed? table<string, true>  the nodes whose failed writes the command fetches
 ---@return true?, phub.error?
 function directories.snapshot(id, plan, pause_ms, unflushed)
-  pause_ms = pause_ms or BACKUP_PAUSE_MS
-  local are_open, err = on_all(plan.nodes, pause_ms, id, "snapshot", plan.members, pause_ms, unflushed)
-  local have_paused, problem = on_all(plan.nodes, ANSWER_MS, id, "resume")
+  local are_open, err = directories.pause_all(id, plan, pause_ms or BACKUP_PAUSE_MS, unflushed)
+  local have_paused, problem = directories.resume_all(id, plan)
   return are_open and have_paused, err or problem
 end
 

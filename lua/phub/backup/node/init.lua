@@ -3,8 +3,10 @@ local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
 local directories = require "phub.backup.node.directories"
+local instant = require "phub.backup.node.instant"
 local make_plan = require "phub.backup.node.plan"
 local postgres = require "phub.backup.node.postgres"
+local readiness = require "phub.hub.readiness"
 local sessions = require "phub.backup.node.sessions"
 local stamps = require "phub.backup.node.stamps"
 
@@ -36,6 +38,9 @@ function questions.hubs()
       status.stages_bodies = true
       status.writes_several = true
       status.marks_restores = true
+      status.shares_snapshots = true
+      status.are_hubs_changing = readiness.are_hubs_changing()
+      status.absent = core.hub_absent_members(hub)
       status.restore_wait = core.restore_wait(hub)
       status.time = core.wall()
     end
@@ -105,7 +110,7 @@ end
 
 -- ---- on the node that the command asks -----------------------------------------------------------
 
-function questions.plan(_, hub, is_backup) return make_plan(hub or nil, is_backup) end
+function questions.plan(_, hub, is_backup, takes_all) return make_plan(hub or nil, is_backup, takes_all) end
 
 --- Puts a question to all nodes of the plan.
 ---@param nodes string[]
@@ -120,6 +125,8 @@ function questions.at(say, node, ...)
 end
 
 function questions.snapshot(_, ...) return directories.snapshot(...) end
+
+function questions.snapshots(_, parts, pause_ms) return instant.open_snapshots(parts, pause_ms) end
 
 function questions.stage(_, ...) return directories.stage(...) end
 

@@ -2,19 +2,23 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local release = require "phub.internal.release"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local SURVEY_MS = 2000
 local PIECE_BYTES = 1 << 20
 local WINDOW_BYTES = 4 << 20 -- the credit of a link between nodes
 local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty their directories, and restore again"
 
----@class phub.backup.status  of a hub on one node. The fields after the first nine need a directory
+---@class phub.backup.status  of a hub on one node. The fields from is_ready on need a directory
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
 ---@field stages_bodies? true  nodes of earlier releases read it
 ---@field writes_several? true  nodes of 0.9.0 read it
 ---@field marks_restores? true  likewise
+---@field shares_snapshots? true  it can read a database for a joint backup. 0.9.0 lacks this and the next two
+---@field are_hubs_changing? boolean  the node is starting or stopping
+---@field absent? table<string, true>  the members that it has lost
 ---@field restore_wait? string  see core.restore_wait
 ---@field time integer  the node's clock
 ---@field is_ready boolean
@@ -43,27 +47,45 @@ local INTERRUPTED = "an earlier restore was interrupted. Stop all nodes, empty t
 ---@field listeners string[]  the nodes of the hub, which take reports
 ---@field left_out string[]  a line for each node that does not take part, with the reason
 ---@field unflushed? table<string, true>  the nodes whose failing disks are needed
+---@field shares_snapshots? true  the node that has the database does
+---@field stored_hubs? string[]  all hubs with a storage. 0.9.0 lacks it
 
----@param answers table<string, table<string, phub.backup.status>>
+---@class phub.backup.joint_plan
+---@field plans phub.backup.plan[]  of all hubs with a storage
+---@field unreachable string[]  the members whose hubs are unknown
+
+---@alias phub.backup.survey table<string, table<string, phub.backup.status>>  by node and hub
+
+---@param status? phub.backup.status
+---@return boolean
+local function has_storage(status) return status ~= nil and (status.has_database or status.has_directory) end
+
+---@param answers phub.backup.survey
+---@return string[]
+local function list_stored_hubs(answers)
+  local is_stored = {}
+  for _, hubs in pairs(answers) do
+    for id, status in pairs(hubs) do is_stored[id] = is_stored[id] or has_storage(status) or nil end
+  end
+  return sorted_keys(is_stored)
+end
+
+---@param stored string[]
 ---@param wanted? string
 ---@return string?, phub.error?
-local function choose_hub(answers, wanted)
-  local is_stored, ids = {}, {}
-  for _, hubs in pairs(answers) do
-    for id, status in pairs(hubs) do is_stored[id] = is_stored[id] or status.has_database or status.has_directory end
+local function choose_hub(stored, wanted)
+  if not wanted and stored[2] then
+    return nil, core.error("invalid_argument", "choose a hub with --hub: " .. table.concat(stored, ", "))
   end
-  for id, has_storage in pairs(is_stored) do
-    if has_storage and id == (wanted or id) then ids[#ids + 1] = id end
+  for _, id in ipairs(stored) do
+    if id == (wanted or id) then return id end
   end
-  if #ids == 1 then return ids[1] end
-  table.sort(ids)
-  if ids[1] then return nil, core.error("invalid_argument", "choose a hub with --hub: " .. table.concat(ids, ", ")) end
   local which = wanted and "the hub " .. wanted or "a hub"
   return nil, core.error("not_found", ("no node runs %s with a storage"):format(which))
 end
 
 --- The first question makes the members go on without a stalled one, and the second shows the result.
----@return table<string, table<string, phub.backup.status>>  by node and hub
+---@return phub.backup.survey
 ---@return table<string, phub.error>  by node
 local function survey()
   local answers, silent = ask.all({ "backup", "hubs" }, SURVEY_MS)
@@ -131,8 +153,11 @@ local function add_node(plan, node, status)
   plan.is_converted = plan.is_converted or status.is_converted
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
   plan.window_bytes = math.min(plan.window_bytes, status.max_message // 2)
-  if status.has_database and (not plan.has_database or node == core.node_self()) then
+  local is_newer = status.shares_snapshots and not plan.shares_snapshots
+  local is_better_reader = not plan.has_database or node == core.node_self() or is_newer
+  if status.has_database and is_better_reader then
     plan.has_database = true
+    plan.shares_snapshots = status.shares_snapshots
     plan.writes_several = status.writes_several
     plan.nodes = { node }
   elseif status.has_directory and not plan.has_database then
@@ -151,13 +176,12 @@ local function list_loaders(plan, statuses)
   return ids
 end
 
----@param wanted? string  the hub's id
----@param is_backup? boolean  a restore needs all nodes
+---@param hub string
+---@param answers phub.backup.survey
+---@param silent table<string, phub.error>
+---@param is_backup? boolean
 ---@return phub.backup.plan?, phub.error?
-return function(wanted, is_backup)
-  local answers, silent = survey()
-  local hub, err = choose_hub(answers, wanted)
-  if not hub then return nil, err end
+local function plan_hub(hub, answers, silent, is_backup)
   local plan = { hub = hub, nodes = {}, has_database = false, is_empty = true, members = 0, piece_bytes = PIECE_BYTES,
     window_bytes = WINDOW_BYTES, listeners = {}, left_out = {}, is_upgraded = true, stages_bodies = true }
   local statuses = {}
@@ -174,10 +198,70 @@ return function(wanted, is_backup)
   table.sort(plan.nodes)
   table.sort(plan.left_out)
   if plan.has_database then return plan end
-  err = check_members(plan, statuses, is_backup)
+  local err = check_members(plan, statuses, is_backup)
   if err then return nil, err end
   plan.loaders = list_loaders(plan, statuses)
   plan.unflushed = {}
   for _, node in ipairs(plan.nodes) do plan.unflushed[node] = statuses[node].backs_up_unflushed or nil end
   return plan
+end
+
+--- A node that starts or stops runs only some of its hubs, and a backup of those must not pass for one of all.
+---@param hub string
+---@param answers phub.backup.survey
+---@return phub.error?
+local function check_settled(hub, answers)
+  for _, hubs in pairs(answers) do
+    if has_storage(hubs[hub]) and not hubs[hub].are_hubs_changing then return nil end
+  end
+  local text = "all nodes of hub %s are starting or stopping, so other hubs may be missing; --hub takes it alone"
+  return core.error("busy", text:format(hub))
+end
+
+---@param answers phub.backup.survey
+---@param silent table<string, phub.error>
+---@return string[]
+local function list_unreachable(answers, silent)
+  local names = {}
+  for node in pairs(silent) do names[node] = true end
+  for _, hubs in pairs(answers) do
+    for _, status in pairs(hubs) do
+      for node in pairs(status.absent or {}) do names[node] = not answers[node] or nil end
+    end
+  end
+  return sorted_keys(names)
+end
+
+---@param stored string[]
+---@param answers phub.backup.survey
+---@param silent table<string, phub.error>
+---@return phub.backup.joint_plan?, phub.error?
+local function plan_all(stored, answers, silent)
+  local plans = {}
+  for i, hub in ipairs(stored) do
+    local plan, err = plan_hub(hub, answers, silent, true)
+    err = err or check_settled(hub, answers)
+    if not plan or err then return nil, err end
+    if stored[2] and plan.has_database and not plan.shares_snapshots then
+      local text = "hub %s runs only on nodes older than 0.10.0; upgrade one of them, or choose a hub with --hub"
+      return nil, core.error("old_members", text:format(hub))
+    end
+    plans[i] = plan
+  end
+  return { plans = plans, unreachable = list_unreachable(answers, silent) }
+end
+
+---@param wanted? string  the hub's id
+---@param is_backup? boolean  a restore needs all nodes
+---@param takes_all? boolean  0.9.0 ignores it, and plans for its only hub
+---@return (phub.backup.plan|phub.backup.joint_plan)?, phub.error?
+return function(wanted, is_backup, takes_all)
+  local answers, silent = survey()
+  local stored = list_stored_hubs(answers)
+  if takes_all and stored[1] then return plan_all(stored, answers, silent) end
+  local hub, err = choose_hub(stored, wanted)
+  if not hub then return nil, err end
+  local plan, problem = plan_hub(hub, answers, silent, is_backup)
+  if plan then plan.stored_hubs = stored end
+  return plan, problem
 end

@@ -28,6 +28,8 @@ local CURSOR = "declare %s no scroll cursor for select '%s'::bytea || int8send(n
   "int4send(length(id)) || id || int4send(length(a)) || a || int4send(length(b)) || b " ..
   "from (%s) entry(n, id, a, b) where length(a) + length(b) %s %d"
 local NO_TIMEOUT = "set local statement_timeout = 0"
+local NO_IDLE_TIMEOUT = "set local idle_in_transaction_session_timeout = 0" -- while other hubs are read
+local BEGIN_BACKUP = "begin isolation level repeatable read read only"
 local CLOSE_CRASHED_SESSIONS = "do 'begin perform phub.await_silent_sessions(); end'"
 
 ---@class phub.backup.transaction
@@ -56,33 +58,98 @@ function Transaction:read()
   return false
 end
 
+---@param ... string  statements without parameters
+---@return phub.error?
+function Transaction:run_all(...)
+  for _, statement in ipairs { ... } do
+    local ok, err = self:run(statement)
+    if not ok then return err end
+  end
+  return nil
+end
+
+---@param number string  of a hub
+---@param absence phub.error  the result if the database lacks that hub
+---@return phub.error?
+function Transaction:require_hub(number, absence)
+  local rows, err = self:run("select 1 from phub.hub where id = $1", number)
+  if rows and rows[1] then return nil end
+  return err or absence
+end
+
 ---@param session phub.backup.session
----@param begin string
----@return phub.backup.transaction?, phub.error?
-local function open(session, begin)
+---@return phub.backup.transaction?, phub.error?  it has not begun
+local function connect(session)
   local hub = core.find_database(session.hub)
   if not hub then return nil, core.error("not_alive", "the hub has stopped") end
   local transaction = setmetatable({ connection = connection.new(session.hub, math.maxinteger), hub = tostring(hub),
     fetches = {} }, Transaction)
   session.resource = transaction
-  for _, statement in ipairs { begin, NO_TIMEOUT } do
-    local ok, err = transaction:run(statement)
-    if not ok then return nil, err end
-  end
-  local rows, err = transaction:run("select 1 from phub.hub where id = $1", transaction.hub)
-  if rows and rows[1] then return transaction end
-  return nil, err or core.error("storage_failed", "the connection leads to another database than that of the hub")
+  return transaction
+end
+
+---@param transaction phub.backup.transaction
+---@return phub.error?
+local function require_own_hub(transaction)
+  local absence = core.error("storage_failed", "the connection leads to another database than that of the hub")
+  return transaction:require_hub(transaction.hub, absence)
+end
+
+---@param session phub.backup.session
+---@param begin string
+---@return phub.backup.transaction?, phub.error?
+local function open(session, begin)
+  local transaction, err = connect(session)
+  if transaction then err = transaction:run_all(begin, NO_TIMEOUT) or require_own_hub(transaction) end
+  if err then return nil, err end
+  return transaction
 end
 
 ---@type table<string, fun(session: phub.backup.session, ...): any, phub.error?>
 postgres.steps = {}
 local steps = postgres.steps
 
+---@class phub.backup.database_hub
+---@field hub string
+---@field number string  in its database
+
+--- Begins the transaction of a joint backup, which has no snapshot before one of the next two steps.
+--- Returns the hub's number.
+---@param first? phub.backup.database_hub  whose snapshot this hub will share
+function steps.connect(session, first)
+  local transaction, err = connect(session)
+  if not transaction then return nil, err end
+  err = require_own_hub(transaction)
+  if first and not err then
+    local text = "hub %s is in another database, and two databases have no common instant; choose a hub with --hub"
+    err = transaction:require_hub(first.number, core.error("not_supported", text:format(first.hub)))
+  end
+  err = err or transaction:run_all(BEGIN_BACKUP, NO_TIMEOUT, NO_IDLE_TIMEOUT)
+  if err then return nil, err end
+  return transaction.hub
+end
+
+--- Returns the name of the snapshot.
+function steps.export_snapshot(session)
+  local transaction = session.resource --[[@as phub.backup.transaction]]
+  local rows, err = transaction:run "select pg_export_snapshot()"
+  return rows and rows[1][1], err
+end
+
+---@param name string
+function steps.import_snapshot(session, name)
+  local transaction = session.resource --[[@as phub.backup.transaction]]
+  local rows, err = transaction:run(("set transaction snapshot '%s'"):format(assert(name:match "^[%x-]+$")))
+  return rows and true, err
+end
+
 --- Returns the numbers of children and of states, that of the hub, and whether there may be sealed keys.
 function steps.begin_backup(session)
   local is_too_old = session.format == nil -- such a command would put sealed keys into a file of format 1
   if is_too_old then return nil, core.error("not_supported", "this phub command is older than 0.6.0; upgrade it") end
-  local transaction, err = open(session, "begin isolation level repeatable read read only")
+  local transaction = session.resource --[[@as phub.backup.transaction?]]
+  local err
+  if not transaction then transaction, err = open(session, BEGIN_BACKUP) end
   if not transaction then return nil, err end
   local converted, failure = transaction:run "select 1 from phub.format where version >= 4"
   if converted and converted[1] then failure = sessions.require_format_2(session) end

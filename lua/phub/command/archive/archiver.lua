@@ -126,8 +126,10 @@ function Archiver:add_to(archive)
   local objection = folders.check_owner(archive, workspace)
   if objection then return nil, core.error("storage_in_use", objection) end
   local options = { hub = self.given.hub, timeout_ms = self.timeout_ms, pauses_briefly = true }
-  local summary, err = take.draft(self.link, options, workspace)
-  if not summary then return nil, err end
+  local result, err = take.draft(self.link, options, workspace)
+  if not result then return nil, err end
+  if not self.newest then take.warn_of_other_hubs(result) end
+  local summary = result.hubs[1]
   if self.skew > 0 then summary.time = summary.time + self.skew + self.skew_margin end
   self:check_clocks()
   local first_kept = not summary.gaps and self:first_kept(archive, summary.time) or nil

@@ -4,12 +4,12 @@ local core = require "phub.core"
 
 local directory = {}
 
----@class phub.restore.directory
+---@class phub.restore.directory: phub.restore.target
 ---@field path string
 ---@field workspace string
 ---@field lock file*
 ---@field created string[]  the paths that did not exist before, innermost first
-local Directory = {}
+local Directory = { ADVICE = "no node starts from this directory until you restore again, or empty it" }
 Directory.__index = Directory
 
 function Directory:__close() self.lock:close() end

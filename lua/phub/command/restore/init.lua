@@ -1,276 +1,207 @@
--- `phub restore`: fills an empty cluster, or the storage of one that is yet to start, from a backup.
-local backup_session = require "phub.backup.client.session"
+-- `phub restore`: fills an empty cluster, or the storages of one that is yet to start, from a backup.
+--
+-- All storages are marked before any is filled, and each loses its mark when it is complete. So after an interruption,
+-- every hub either is at the instant of the backup, or does not start.
 local bulk = require "phub.command.base.bulk"
+local close_all = require "phub.backup.close_all"
+local cluster = require "phub.command.restore.cluster"
 local command = require "phub.command"
 local core = require "phub.core"
+local database = require "phub.command.restore.database"
 local directory = require "phub.command.restore.directory"
 local out = require "phub.command.base.print"
-local phub = require "phub"
+local places = require "phub.command.restore.places"
 local points = require "phub.command.base.points"
 local sources = require "phub.backup.client.source"
-
-local READY_MS, RETRY_MS = 15000, 200
-
-local ADVICE = {
-  not_empty = "a restore needs an empty cluster. If your program starts children by itself, restore with " ..
-    "--storage before its nodes start",
-  unchanged = "nothing was restored. Start any node that has stopped, and restore again",
-  marked = "the nodes serve all of the backup, or nothing. Start any node that has stopped, and follow the advice " ..
-    "of `phub status`. If it has none, restore again: that is refused if this restore has finished",
-  database = "the database has all of the backup, or nothing. Restore again: that is refused if it has all",
-  directory = "no node starts from this directory until you restore again, or empty it",
-}
-
----@alias phub.restore.advice string  what the operator should do after the error
+local storage = require "phub.hub.storage"
 
 ---@class phub.restore.observer: phub.backup.observer  counts the work that the restored hub resumes by itself
 ---@field list fun(self: any): table[]
 ---@field show fun(self: any, write: fun(line: string))
 
----@param advice phub.restore.advice  for an interruption
----@param ok? true
----@param err? phub.error
----@return true?, phub.error?, phub.restore.advice?
-local function advise(advice, ok, err)
-  if not err then return ok end
-  if err.code == "storage_in_use" then return nil, err, ADVICE.not_empty end
-  local has_changed_nothing = err.code == "busy" or err.code == "malformed"
-  return nil, err, not has_changed_nothing and advice or nil
+---@class phub.restore.target  a storage that no node uses yet
+---@field ADVICE phub.restore.advice
+---@field path? string  of a directory
+---@field fill fun(self: any, source: phub.backup.sorted): true?, phub.error?
+---@field cancel fun(self: any)  removes the mark, before `fill`
+---@field give_to_owner fun(self: any): string?
+
+---@class phub.restore.job: phub.restore.place  the work on one hub
+---@field prefix string  of messages: it names the hub if the backup has several
+---@field request phub.backup.request
+---@field target? phub.restore.target
+---@field source phub.backup.sorted
+
+---@param job phub.restore.job
+---@param err phub.error
+---@return integer  the exit code
+local function fail(job, err)
+  if job.prefix ~= "" then err = core.error(err.code, job.prefix .. err.message) end
+  return command.failed(err)
 end
 
--- ---- into a running cluster ----------------------------------------------------------------------
-
----@param remote phub.backup.remote
----@param source phub.backup.sorted
----@param identity integer
----@return true?, phub.error?
-local function send_batches(remote, source, identity)
-  local progress = backup_session.progress "sending the backup to the nodes"
-  local function upload(strings, step)
-    local bytes = table.concat(strings)
-    progress(#bytes)
-    return remote:upload(bytes, step)
-  end
-  local add_batch = remote:collect(upload)
-  local add_bodies = remote:collect(function(strings)
-    local ok, err = upload(strings, "upload_bodies")
-    if not ok then return nil, err end
-    return remote:ask("stage", remote.id, remote.plan.nodes, identity)
-  end)
-  for batch in source:batches() do
-    for entries in source:with_bodies(batch, "bodies") do
-      local ok, err = add_bodies(entries)
-      if not ok then return nil, err end
-    end
-    local ok, err = add_batch(batch)
-    if not ok then return nil, err end
-  end
-  local ok, err = add_bodies(nil)
-  if not ok then return nil, err end
-  return add_batch(nil)
-end
-
----@param remote phub.backup.remote
----@param source phub.backup.sorted
----@return true?, phub.error?, phub.restore.advice?
-local function fill_directories(remote, source)
-  if not remote.plan.is_empty then
-    return nil, core.error("storage_in_use", "the hub has children"), ADVICE.not_empty
-  end
-  -- The starts of an earlier restore of this file may have ended here, so their numbers cannot be used again.
-  local identity = (">i8"):unpack(core.random_bytes(8))
-  local ok, err = send_batches(remote, source, identity)
-  if not ok then return advise(ADVICE.unchanged, nil, err) end
-  ok, err = remote:ask("restore", remote.id, remote.plan, identity)
-  return advise(ADVICE.marked, ok, err)
-end
-
----@param remote phub.backup.remote
----@param requests string[]
----@return true?, phub.error?
-local function write_requests(remote, requests)
-  local lengths = {}
-  for i, request in ipairs(requests) do lengths[i] = #request end
-  local ok, err = remote:upload(table.concat(requests))
-  if not ok then return nil, err end
-  return remote:step("write", lengths)
-end
-
----@param remote phub.backup.remote
----@param source phub.backup.sorted
----@param entries string
----@param add fun(request: string?): true?, phub.error?
----@return true?, phub.error?
-local function write_batch(remote, source, entries, add)
-  local requests = {}
-  local ok, err = core.backup_import(entries, remote.plan.hub, function(request)
-    table.insert(requests, request)
-    return true
-  end)
-  for _, request in ipairs(requests) do
-    if ok then ok, err = add(source.bodies:fill_request(request)) end
-  end
-  if not ok then return nil, err end
-  return true
-end
-
----@param remote phub.backup.remote
----@param source phub.backup.sorted
----@return true?, phub.error?
-local function fill_database(remote, source)
-  local ok, err = remote:step "begin_restore"
-  if not ok then return nil, err end
-  local add = remote:collect(function(requests) return write_requests(remote, requests) end)
-  for entries in source:batches "writing to the database" do
-    ok, err = write_batch(remote, source, entries, add)
-    if not ok then return nil, err end
-  end
-  ok, err = add(nil)
-  if not ok then return nil, err end
-  return remote:step "commit"
-end
-
----@param link phub.command.link
----@param source phub.backup.sorted
----@return true?, phub.error?, phub.restore.advice?
-local function attempt(link, source)
-  local remote <close>, err = backup_session.open(link, source.hub)
-  if not remote then return nil, err, err and err.code == "noconnection" and ADVICE.unchanged or nil end
-  if not remote.plan.has_database then return fill_directories(remote, source) end
-  return advise(ADVICE.database, fill_database(remote, source))
-end
-
--- The nodes may have been started a moment ago. An attempt that fails with `busy` has changed nothing.
----@param given table
----@param source phub.backup.sorted
----@return true?, phub.error?, phub.restore.advice?
-local function fill_cluster(given, source)
-  local link, problem = require "phub.command.base.link".open(given.at)
-  if not link then return nil, core.error("noconnection", problem) end
-  local deadline = core.now() + READY_MS
-  while true do
-    local ok, err, advice = attempt(link, source)
-    if not err or err.code ~= "busy" or core.now() >= deadline then return ok, err, advice end
-    core.sleep(RETRY_MS)
-  end
-end
-
--- ---- into a storage ------------------------------------------------------------------------------
-
----@param place string
----@param hub string
----@return { database?: string, storage_path?: string }?
----@return phub.error?
-local function parse_storage(place, hub)
-  local checked = { hub_id = hub, runs_children = true }
-  local _, err = require "phub.hub.storage".configure(checked, place)
+---@param job phub.restore.job
+---@return phub.restore.target?, phub.error?
+local function open_target(job)
+  local checked = { hub_id = "restore", runs_children = true }
+  local _, err = storage.configure(checked, job.storage)
   if err then return nil, err end
-  return checked
+  if checked.database then return database.open(checked.database, job.hub) end
+  return directory.open(checked.storage_path)
 end
 
---- The directory is marked before the file is read, which may take minutes.
----@param given table
----@return phub.restore.directory?  nil without an error: the target is no directory
----@return phub.error?
-local function open_directory(given)
-  if not given.storage or given["dry-run"] then return nil end
-  local storage, err = parse_storage(given.storage, "restore")
-  if not storage or not storage.storage_path then return nil, err end
-  return directory.open(storage.storage_path)
-end
-
----@param given table
----@param source phub.backup.sorted
----@param target? phub.restore.directory
----@return true?, phub.error?, phub.restore.advice?
-local function fill(given, source, target)
-  local ok, err, advice
-  if target then
-    ok, err = target:fill(source)
-    return ok, err, ADVICE.directory
-  elseif given.storage then
-    local database = assert(parse_storage(given.storage, source.hub)).database
-    ok, err = core.backup_import(source:batches "writing to the database", source.hub, database, source.bodies)
-    if ok then return true end
-    return nil, err
+---@param jobs phub.restore.job[]
+local function cancel(jobs)
+  for i = #jobs, 1, -1 do -- a later directory may lie in an earlier one
+    if jobs[i].target then jobs[i].target:cancel() end
   end
-  phub.run(function() ok, err, advice = fill_cluster(given, source) end)
-  if ok or err then return ok, err, advice end
-  return nil, core.error("exit", "the restore was interrupted"), ADVICE.marked
 end
 
--- ---- the command ---------------------------------------------------------------------------------
+--- The storages are marked before the file is read, which may take minutes.
+---@param jobs phub.restore.job[]
+---@param resources phub.backup.resources
+---@return integer? code  of a failure
+local function mark_all(jobs, resources)
+  for _, job in ipairs(jobs) do
+    local target, refusal = open_target(job)
+    if not target then
+      cancel(jobs)
+      local code = fail(job, assert(refusal))
+      local may_be_restored = job.prefix ~= "" and assert(refusal).code == "storage_in_use"
+      if may_be_restored then out.complain(("if this backup has filled it, give --storage %s=done"):format(job.hub)) end
+      return code
+    end
+    job.target = resources:add(target)
+  end
+  return nil
+end
 
 --- In a container, the new directory may be on the only volume that has room.
----@param given table
----@param request phub.backup.request  gets the count of pending work as its observer
----@param target? phub.restore.directory
+---@param path string
+---@param job phub.restore.job  its request gets the count of pending work as its observer
 ---@return phub.backup.sorted?
 ---@return string? problem
-local function read_source(given, request, target)
+local function read_source(path, job)
+  local request, folder = job.request, job.target and job.target.path
   request.observer = command.extension.count_pending()
-  local source, problem = sources.read(given[1], request)
-  if not problem or not sources.can_sort_elsewhere(given[1], problem) then return source, problem end
-  if not target then return nil, problem .. ". Set TMPDIR to a directory with room for three times the backup" end
-  out.complain(("%s; sorting in %s instead"):format(problem, target.path))
+  local source, problem = sources.read(path, request)
+  if not problem or not sources.can_sort_elsewhere(path, problem) then return source, problem end
+  if not folder then return nil, problem .. ". Set TMPDIR to a directory with room for three times the backup" end
+  out.complain(("%s; sorting in %s instead"):format(problem, folder))
   request.observer = command.extension.count_pending()
-  request.directory = target.path
-  return sources.read(given[1], request)
+  request.directory = folder
+  return sources.read(path, request)
+end
+
+---@param path string
+---@param jobs phub.restore.job[]
+---@param resources phub.backup.resources
+---@return integer? code  of a failure
+local function read_all(path, jobs, resources)
+  for _, job in ipairs(jobs) do
+    local source, problem = read_source(path, job)
+    if not source then
+      out.complain(assert(problem))
+      local has_sigint = assert(problem):find "interrupted!$" -- which the interpreter raises
+      if not has_sigint then cancel(jobs) end
+      return command.NO
+    end
+    job.source = resources:add(source)
+  end
+  return nil
+end
+
+---@param job phub.restore.job
+---@param at? string
+---@return integer? code  of a failure
+local function fill(job, at)
+  local work = job.request.observer --[[@as phub.restore.observer?]]
+  if work then work:show(function(line) bulk.note(job.prefix .. line) end) end
+  local _, err, advice
+  if job.target then
+    _, err = job.target:fill(job.source)
+    advice = err and err.code ~= "storage_in_use" and job.target.ADVICE
+  else
+    _, err, advice = cluster.fill(at, job.source)
+  end
+  if err then
+    local code = fail(job, err)
+    if advice then out.complain(advice) end
+    return code
+  end
+  local problem = job.target and job.target:give_to_owner()
+  if not problem then return nil end
+  out.complain(problem)
+  return command.NO
+end
+
+---@param jobs phub.restore.job[]
+---@param at? string
+---@return integer? code  of a failure
+local function fill_all(jobs, at)
+  local skips = {}
+  for _, job in ipairs(jobs) do
+    local code = fill(job, at)
+    if code then
+      if skips[1] then out.complain("some hubs are restored. Restore again with " .. table.concat(skips, " ")) end
+      return code
+    end
+    table.insert(skips, ("--storage %s=done"):format(job.source.hub))
+  end
+  out.complain(sources.REPEATS)
+  return nil
 end
 
 ---@param given table
----@param source phub.backup.sorted
----@param work? phub.restore.observer
-local function show_result(given, source, work)
+---@param job phub.restore.job
+local function show_result(given, job)
+  local source = job.source
+  local work = job.request.observer --[[@as phub.restore.observer?]]
   if given.json then
     return out.json { hub = source.hub, time = source.utc, children = source.children, states = source.states,
       missing = source.gaps, pending = work and work:list(), dry_run = given["dry-run"] }
   end
   local function write(line) out.line(out.plain(line)) end
-  if work and given["dry-run"] then work:show(write) end
+  if work and given["dry-run"] then work:show(function(line) write(job.prefix .. line) end) end
   write(("hub %s %s restored to %s: %d children, %d saved states"):format(source.hub,
     given["dry-run"] and "would be" or "is", source.label, source.children, source.states))
 end
 
 ---@param given table
----@return integer
-local function run(given)
-  if given.storage then
-    local place, problem = require "phub.command.base.storage_argument".read_option(given.storage)
-    if problem then return command.misused(problem) end
-    given.storage = place
-  end
-  if given.storage == "" then return command.misused "--storage: a directory or a PostgreSQL URL expected" end
-  if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
+---@return phub.restore.job[]?
+---@return integer? code  of a failure
+local function list_jobs(given)
   local request = points.request(given)
-  local target <close>, refusal = open_directory(given)
-  if refusal then return command.failed(refusal) end
-  local source <close>, problem = read_source(given, request, target)
-  if not source then
-    out.complain(assert(problem))
-    local has_sigint = assert(problem):find "interrupted!$" -- which the interpreter raises
-    if target and not has_sigint then target:cancel() end
-    return command.NO
+  local hubs, unreadable = sources.hubs(given[1], request)
+  for _, word in ipairs(given.storage or {}) do
+    if not hubs and places.name_in(word) then
+      out.complain(assert(unreadable))
+      return nil, command.NO
+    end
   end
-  local work = request.observer --[[@as phub.restore.observer?]]
-  if given["dry-run"] then
-    show_result(given, source, work)
-    return command.DONE
+  local jobs, problem = places.assign(given, hubs or {})
+  if not jobs then return nil, command.misused(assert(problem)) end
+  ---@cast jobs phub.restore.job[]
+  for _, job in ipairs(jobs) do
+    job.prefix = hubs and hubs[2] and ("hub %s: "):format(job.hub) or ""
+    job.request = { hub = job.hub, time = request.time, timeline = request.timeline }
   end
-  if work then work:show(bulk.note) end
-  local _, err, advice = fill(given, source, target)
-  if err then
-    local code = command.failed(err)
-    if advice then out.complain(advice) end
-    return code
-  end
-  problem = target and target:give_to_owner()
-  if problem then
-    out.complain(problem)
-    return command.NO
-  end
-  out.complain(sources.REPEATS)
-  show_result(given, source, work)
+  return jobs
+end
+
+---@param given table
+---@return integer?
+local function run(given)
+  if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
+  local jobs, code = list_jobs(given)
+  if not jobs then return code end
+  local resources <close> = close_all()
+  local writes = not given["dry-run"]
+  if given.storage and writes then code = mark_all(jobs, resources) end
+  code = code or read_all(given[1], jobs, resources)
+  if writes then code = code or fill_all(jobs, given.at) end
+  if code then return code end
+  for _, job in ipairs(jobs) do show_result(given, job) end
   return command.DONE
 end
 
@@ -279,6 +210,8 @@ return {
   notes = [[
 The cluster may have any size and either storage. Start its nodes, keep clients away, and restore. If the program starts
 children by itself, use --storage before the nodes start: once for a database, or once for each node's directory.
+A backup of several hubs always needs that, with a place for each hub. HUB=done skips one that is restored already:
+  phub restore monday.phub --storage actors=/data/actors --storage grid=/data/grid
 Never run the restored cluster beside the original: both would run the same steps and timers.]],
   arguments = "FILE|DIR",
   least = 1,
@@ -286,7 +219,8 @@ Never run the restored cluster beside the original: both would run the same step
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
-    storage = { value = "PLACE", help = "fill this directory, PostgreSQL URL or env:NAME, which no node uses yet" },
+    storage = { value = "[HUB=]PLACE", several = true,
+      help = "fill this directory, PostgreSQL URL or env:NAME, which no node uses yet" },
     ["dry-run"] = { help = "show the point and what would run again, and change nothing" },
     time = points.TIME,
     timeline = points.TIMELINE,

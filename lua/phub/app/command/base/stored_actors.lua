@@ -22,6 +22,7 @@ function stored_actors.open(path, request, is_wanted)
     if kind ~= entries.RECORD or not entries.is_once_record(key) then return true end
     return image.role_of((core.once_unpack(key))) ~= nil
   end
+  request.hub = registry.HUB
   local source, problem = sources.read(path, request)
   if not source or source.hub == registry.HUB then return source, problem end
   source:__close()

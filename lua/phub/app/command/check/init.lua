@@ -13,15 +13,17 @@ local HUB = "actors"
 ---@param at? string
 ---@param path string
 ---@return integer? code  of a failure
+---@return string[]? hubs  the others that have a storage
 local function take_backup(at, path)
   local link, problem = require "phub.command.base.link".open(at, { only_reads = true })
   if not link then
     out.complain(assert(problem))
     return command.UNREACHABLE
   end
-  local _, err = require "phub.backup.client.take".file(link, path, { hub = HUB })
-  if err then return command.failed(err) end
+  local result, err = require "phub.backup.client.take".file(link, path, { hub = HUB })
+  if not result then return command.failed(assert(err)) end
   assert(require "phub.node".stop())
+  return nil, result.other_hubs
 end
 
 ---@param given table
@@ -41,16 +43,17 @@ end
 ---@return integer
 local function check(given, program, workspace)
   local backup = workspace .. "/backup"
-  local failure
+  local failure, hubs
   if not given.from then
-    failure = take_backup(given.at, backup)
+    failure, hubs = take_backup(given.at, backup)
   elseif catalog.is_directory(given.from) then
     failure = extract_point(given, backup)
   else
     backup = given.from
+    hubs = sources.hubs(backup, {})
   end
   if failure then return failure end
-  local input = { given = given, program = program, backup = backup, workspace = workspace }
+  local input = { given = given, program = program, backup = backup, workspace = workspace, hubs = hubs or {} }
   local result, problem = require "phub.app.command.check.passes".run(input)
   if not result then
     out.complain(assert(problem))

@@ -14,6 +14,7 @@ local replays = require "phub.app.command.check.replays"
 local report = require "phub.app.command.check.report"
 local sandbox = require "phub.app.command.check.sandbox"
 local scans = require "phub.app.command.check.scan"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local passes = {}
 
@@ -25,6 +26,7 @@ local MIN_LAG_MS, MAX_LAG_MS = 1000, 10000
 ---@field program function
 ---@field backup string  its path
 ---@field workspace string  a private directory
+---@field hubs string[]  with a storage, in the cluster or the backup
 
 ---@param input phub.check.input
 ---@param progress phub.check.progress
@@ -35,7 +37,7 @@ local function verify(input, progress)
     bytes = bytes + #block
     progress:step()
     core.sleep(0)
-  end)
+  end, registry.HUB)
   if not contents then error(problem, 0) end
   if contents.hub ~= registry.HUB then
     error(("%s is a backup of hub %s, which has no actors"):format(input.backup, contents.hub), 0)
@@ -51,7 +53,18 @@ local function read(input, progress, visitor)
     progress:step(id)
     visitor:visit(kind, id, a, b)
   end
-  entries.each(input.backup, visit, function(bytes) progress:advance(bytes) end)
+  entries.each(input.backup, registry.HUB, visit, function(bytes) progress:advance(bytes) end)
+end
+
+--- Only running a child's start function would reveal its module, and so its `migrate_state`.
+---@param input phub.check.input
+---@return string[]
+local function list_unchecked_hubs(input)
+  local is_unchecked = {}
+  for hub in pairs(sandbox.hubs) do is_unchecked[hub] = true end
+  for _, hub in ipairs(input.hubs) do is_unchecked[hub] = true end
+  is_unchecked[registry.HUB] = nil
+  return sorted_keys(is_unchecked)
 end
 
 ---@param input phub.check.input
@@ -87,6 +100,7 @@ local function check(input, progress)
   census:finish()
   local result = report.new(found, backup.time, sandbox.variables, input.given)
   result.missing = backup.gaps
+  result.unchecked_hubs = list_unchecked_hubs(input)
   return result
 end
 

@@ -10,6 +10,7 @@ local report = {}
 ---@field ok boolean
 ---@field time string  of the backup
 ---@field missing? phub.backup.gap[]  if that is incomplete
+---@field unchecked_hubs string[]  all others that are known
 ---@field checked table<string, integer>
 ---@field errors phub.check.finding[]
 ---@field warnings phub.check.finding[]
@@ -73,6 +74,7 @@ function report.show(result)
   for i, things in ipairs(THINGS) do counts[i] = counted(result.checked[things], things) end
   line("Checked as of %s: %s.", result.time, table.concat(counts, ", "))
   line "Not checked: methods that have not begun, and code beyond the end of a journal."
+  for _, hub in ipairs(result.unchecked_hubs) do line("Not checked: the saved states of hub %s.", hub) end
   show_environment(result.environment)
   line("%s, %s", counted(#result.errors, "errors"), counted(#result.warnings, "warnings"))
 end

@@ -17,6 +17,10 @@ sandbox.NO_REQUESTS = "phub check sends no requests"
 ---@type table<string, boolean>
 sandbox.variables = {}
 
+--- The ids of the hubs that the program has started.
+---@type table<string, true>
+sandbox.hubs = {}
+
 --- The real function, for the check's own hub.
 sandbox.start_hub = phub.start_link
 
@@ -24,10 +28,17 @@ local function do_nothing() return true end
 
 local function refuse() refusals.raise(sandbox.NO_REQUESTS) end
 
+---@param config table
+local function start_empty_hub(config)
+  local hub, err = sandbox.start_hub { hub_id = config.hub_id, storage = false }
+  if hub then sandbox.hubs[hub.hub_id] = true end
+  return hub, err
+end
+
 local function cut_off()
   package.loaded["phub.app.sql.postgres"] = { new = function() return { session = refuse } end }
   rawset(phub.node, "start", do_nothing)
-  rawset(phub, "start_link", function(config) return sandbox.start_hub { hub_id = config.hub_id, storage = false } end)
+  rawset(phub, "start_link", start_empty_hub)
   rawset(transport, "send", refuse)
   phub.log_to(do_nothing)
   rawset(phub, "log_to", do_nothing)
