@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local is_deleted = require "phub.app.command.deleted"
 local out = require "phub.command.base.print"
+local runs = require "phub.app.command.base.runs"
 local stuck = require "phub.app.operator.stuck"
 
 local why = {}
@@ -21,6 +22,13 @@ local function show_journal(status)
   end
 end
 
+---@param status? phub.once.status
+local function show_run_ids(status)
+  for _, run in ipairs(runs.list(status)) do
+    if run.id then out.line(out.plain(("for phub abandon --run %s: %s"):format(run.id, run.message))) end
+  end
+end
+
 -- Only its saved state shows that a sleeper is deleted.
 ---@param found phub.why.answer
 ---@param node phub.command.link
@@ -35,7 +43,10 @@ end
 ---@param found phub.why.answer
 ---@param node phub.command.link
 function why.show(found, node)
-  for _, holder in ipairs(found.nodes) do show_journal(holder.once) end
+  for _, holder in ipairs(found.nodes) do
+    show_journal(holder.once)
+    show_run_ids(holder.once)
+  end
   show_deletion(found, node)
 end
 

@@ -11,6 +11,7 @@ local failure = require "phub.app.once.failure"
 local instances = require "phub.app.once.base.instance"
 local outbox = require "phub.app.once.delivery.outbox"
 local reminders = require "phub.app.once.delivery.reminders"
+local run_ids = require "phub.app.once.run_ids"
 local timeline = require "phub.app.once.timeline"
 local values = require "phub.app.once.base.values"
 
@@ -22,6 +23,7 @@ local control = {}
 ---@field journal string[]  the message, and then each entry
 
 ---@class phub.once.failing_cast
+---@field id? string  see run_ids.lua; nil from a node of 0.9.0
 ---@field hub string
 ---@field child string
 ---@field message string
@@ -66,7 +68,7 @@ end
 local function failing_cast(self, item)
   local message = item.message
   return { hub = message.hub, child = values.id_of(message.to), error = item.failure, attempts = item.attempts,
-    message = (entries.text(message.body, self.host.describe_message, true)) }
+    id = run_ids.of_cast(item), message = (entries.text(message.body, self.host.describe_message, true)) }
 end
 
 local function count(map)
@@ -226,6 +228,7 @@ end
 ---@field suspended boolean
 ---@field cause? phub.cause  of the suspension
 ---@field attempts? integer
+---@field run? string  the id of the suspended callback
 ---@field owner? string  of a task
 ---@field unrestored? string[]  see outbox.unrestored_targets
 ---@field failing_casts integer
@@ -247,6 +250,7 @@ local function describe_stuck(self)
   return {
     hub = self.hub, id = self.id, owner = task and task.owner, unrestored = unrestored[1] and unrestored,
     suspended = cause ~= nil, cause = cause, attempts = cause and self.journal.head.attempts,
+    run = cause and run_ids.of_callback(self),
     failing_casts = #casts, cast_cause = casts[1] and cause_of_cast(self, casts[1]), backlog = long_outbox,
   }
 end
@@ -277,13 +281,14 @@ end
 -- The next instance discards the journal, because only that one has the state from before the callback. The callback may
 -- go on during the checkpoint, but with the mark in its journal it can neither add an entry nor commit. A message that is
 -- too large for a journal has no receipt and is no timer, so the end of the process discards it.
-local function abandon_callback(self, suspension)
+local function abandon_callback(self, suspension, id)
   local kind = suspension.attempts > 0 and "suspended" or "running"
   local head = self.journal and self.journal.head
   local lines = table.concat(journal_lines(self, head and head.message or self.run.message), "\n")
   local problem = kind == "suspended" and head.error or suspension.error
   local warning = ("abandons its %s callback: %s\n%s"):format(kind, problem, lines)
-  return cancels.abandon(self, warning) and { suspended = suspension } or nil
+  local function is_meant() return run_ids.is_of_callback(self, id) end
+  return cancels.abandon(self, warning, is_meant) and { suspended = suspension } or nil
 end
 
 local function abandon_cast(self, item)
@@ -317,15 +322,37 @@ local function nothing_to_abandon(self)
     :format(self.id, values.id_of(call.to), call.hub))
 end
 
-local function abandon(self)
+---@param id string
+---@return phub.once.item?
+local function find_failing_cast(self, id)
+  for _, item in ipairs(outbox.failures(self)) do
+    if run_ids.of_cast(item) == id then return item end
+  end
+end
+
+local function run_is_gone(self)
+  return core.error("not_found", ("child %s no longer has that run or cast, so nothing was discarded"):format(self.id))
+end
+
+---@param id? string  see run_ids.lua. Default: the suspended callback, the oldest failing cast or the running callback
+local function abandon(self, id)
   if self.journal and self.journal.unreadable and not self.journal.foreign then
     return nil, core.error("newer_state", ("child %s cannot be abandoned: %s"):format(self.id, self.journal.unreadable))
   end
-  local suspension, item = suspension_of(self), outbox.failures(self)[1]
-  if not suspension and not item then suspension = await_stall(self) or suspension_of(self) end
-  if not suspension and not item then return nil, nothing_to_abandon(self) end
+  local oldest = not suspension_of(self) and outbox.failures(self)[1]
+  id = id or oldest and run_ids.of_cast(oldest) or run_ids.of_callback(self)
+  if not id then return nil, nothing_to_abandon(self) end
+  local item = find_failing_cast(self, id)
   local done
-  if suspension then done = abandon_callback(self, suspension) else done = abandon_cast(self, item) end
+  if item then
+    done = abandon_cast(self, item)
+  else
+    if not run_ids.is_of_callback(self, id) then return nil, run_is_gone(self) end
+    local suspension = suspension_of(self) or await_stall(self) or suspension_of(self)
+    if not run_ids.is_of_callback(self, id) then return nil, run_is_gone(self) end
+    if not suspension then return nil, nothing_to_abandon(self) end
+    done = abandon_callback(self, suspension, id)
+  end
   if done then return done end
   return nil, core.error("exit", "the instance has ended meanwhile: see with phub why whether the child is still stuck")
 end
@@ -336,14 +363,15 @@ local function abandon_cause(self, key)
   return nil, core.error("not_found", ("child %s is no longer suspended with that cause"):format(self.id))
 end
 
-local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = reminders.needs, abandon = abandon,
-  abandon_cause = abandon_cause, cancel = cancels.accept }
+local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = reminders.needs,
+  abandon = function(self) return abandon(self) end, abandon_run = abandon, abandon_cause = abandon_cause,
+  cancel = cancels.accept }
 
 --- Answers a question about a child on this node.
----@param question "probe"|"revoke"|"needs"|"abandon"|"abandon_cause"|"cancel"|"is_unneeded"  the last one is about a child on any node
+---@param question "probe"|"revoke"|"needs"|"abandon"|"abandon_run"|"abandon_cause"|"cancel"|"is_unneeded"  the last one is about a child on any node
 ---@param hub string
 ---@param id string
----@param call string  a message id, the key of a cause, or the cause of a cancel; nil for abandon
+---@param call string  a message id, the key of a cause, the id of a run, or the cause of a cancel
 ---@param hints? phub.once.probe_hints
 ---@return any
 ---@return phub.error?  `again`: the child does not run here at this moment

@@ -4,6 +4,7 @@ local core = require "phub.core"
 local due_times = require "phub.app.once.replay.due_times"
 local entries = require "phub.app.once.replay.entries"
 local errors = require "phub.internal.error"
+local run_ids = require "phub.app.once.run_ids"
 
 local timeline = {}
 
@@ -17,6 +18,7 @@ local timeline = {}
 ---@field due? integer  of a sleep
 
 ---@class phub.once.timeline  of a callback that is running or suspended
+---@field id? string  see run_ids.lua; nil from a node of 0.9.0
 ---@field message string
 ---@field began? number
 ---@field task? phub.once.task
@@ -158,6 +160,7 @@ function timeline.of(self)
   local waiting = journal and due_times.open_wait(journal)
   local question = waiting and entries.text(waiting.body, self.host.describe_message, true)
   return {
+    id = run_ids.of_callback(self),
     message = timeline.message_text(self, message, true),
     began = message.notes and message.notes[0] or attempt_began,
     task = self.host.describe_task(self.state),

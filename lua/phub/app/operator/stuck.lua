@@ -55,10 +55,13 @@ end
 ---@param hub string
 ---@param id string
 ---@param cause? string  the key of a cause: only a callback that is suspended with it is discarded
+---@param run? string  only the callback or cast with this id is discarded
 ---@return phub.once.status?  what was discarded
 ---@return phub.error?  `not_found`: the child is not stuck
-function stuck.abandon(hub, id, cause)
+function stuck.abandon(hub, id, cause, run)
   local question = { "once", cause and "abandon_cause" or "abandon", hub, id, cause }
+  -- A node of 0.9.0 would ignore the id in that question.
+  if run then question = { "abandon_run_here", hub, id, run } end
   local deadline = core.now() + ASK_MS
   repeat
     local spec, _, _, waiting = core.child_lookup(hub, id, { with_metadata = true })

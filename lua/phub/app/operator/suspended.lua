@@ -11,6 +11,7 @@ local suspended = {}
 ---@field id string
 ---@field node string
 ---@field owner? string  of a task
+---@field run? string  its id; nil from a node of 0.9.0
 ---@field attempts integer
 ---@field error string
 ---@field cause phub.cause
@@ -29,7 +30,7 @@ function suspended.here(say, filter)
     local is_in_hub = child.hub == (filter.hub or child.hub)
     if cause and is_in_hub and cause.key == (filter.cause or cause.key) then
       table.insert(list, { hub = child.hub, id = child.id, node = core.node_self(), owner = child.owner,
-        attempts = child.attempts, error = cause.error, cause = cause })
+        run = child.run, attempts = child.attempts, error = cause.error, cause = cause })
     end
   end
   if list[1] then say(list) end

@@ -123,6 +123,9 @@ function bulk.keep_to_cluster(given, node)
   given.at = link.fallbacks(cluster, given.at)
 end
 
+---@return boolean
+function bulk.is_interactive() return core.is_terminal(STDIN) and core.is_terminal(STDERR) end
+
 --- For a command that would destroy a state: asks in a terminal, and elsewhere needs --yes.
 ---@param given table
 ---@param node phub.command.link
@@ -131,8 +134,7 @@ end
 ---@return boolean
 function bulk.get_consent(given, node, risk, question)
   if given.yes then return true end
-  local is_interactive = core.is_terminal(STDIN) and core.is_terminal(STDERR)
-  local problem = not is_interactive and risk .. ". Add --yes to go ahead" or bulk.keep_to_cluster(given, node)
+  local problem = not bulk.is_interactive() and risk .. ". Add --yes to go ahead" or bulk.keep_to_cluster(given, node)
   if not problem then return bulk.confirm(given, ("%s. %s"):format(risk, question)) end
   out.complain(tostring(problem) .. "; nothing was changed")
   return false

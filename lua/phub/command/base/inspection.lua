@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local outline = require "phub.inspect.values.outline"
 local paths = require "phub.inspect.values.paths"
+local relayed = require "phub.command.base.relayed"
 local sorted_keys = require "phub.internal.sorted_keys"
 local waits = require "phub.inspect.processes.waits"
 local why = require "phub.inspect.why"
@@ -60,16 +61,6 @@ local function add_saved_state(node, child, query)
   local part, err = outline.of_part(saved.state, "state", query.steps or {}, query, child.cuts)
   if query.root then child.part = part else child.state = part and part.value end
   return err
-end
-
--- The node that the command is connected to may not run the child's hub.
----@param knower string
----@return phub.console.node
-local function relayed(node, knower)
-  return { ask = function(_, question, timeout, each)
-    local ms = timeout or READ_MS
-    return node:ask({ "processes", "relay", knower, question, ms }, ms + READ_MS, each)
-  end }
 end
 
 ---@param answer phub.why.answer

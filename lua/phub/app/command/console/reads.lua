@@ -9,6 +9,7 @@ local format = require "phub.app.rows.format"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.base.lines"
 local query = require "phub.app.find.query"
+local runs = require "phub.app.command.base.runs"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state.json"
 local why = require "phub.inspect.why"
@@ -35,13 +36,13 @@ end
 reads.types = { fields = {}, run = function(node) return node:ask { "overview", "types" } end }
 
 reads.suspended = { fields = { cause = is_text, offset = OFFSET }, run = function(node, given)
-  local runs, answer, err = collect(node, { "suspended", { cause = given.cause ~= "" and given.cause or nil } })
+  local list, answer, err = collect(node, { "suspended", { cause = given.cause ~= "" and given.cause or nil } })
   if err then return nil, err end
-  table.sort(runs, function(a, b)
+  table.sort(list, function(a, b)
     if a.owner ~= b.owner then return (a.owner or "") < (b.owner or "") end
     return a.id < b.id
   end)
-  local page = page_of(runs, given.offset)
+  local page = page_of(list, given.offset)
   page.silent = answer.silent
   return page
 end }
@@ -96,7 +97,9 @@ reads.why = { fields = { hub = ID, id = ID }, run = function(node, given)
   if not answers then return nil, err end
   local answer = answers[1]
   if not answer then return false end
-  return { text = why.text(answer), waiting = answer.waiting, holder = answer.nodes[1], tasks = answer.tasks }
+  local holder = answer.nodes[1]
+  return { text = why.text(answer), waiting = answer.waiting, holder = holder, tasks = answer.tasks,
+    runs = runs.list(holder and holder.once) }
 end }
 
 -- The result is false if the actor has no saved state.

@@ -2,6 +2,7 @@
 local actor_names = require "phub.internal.actor_names"
 local core = require "phub.core"
 local json = require "phub.inspect.json"
+local runs = require "phub.app.command.base.runs"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state.json"
 local value = require "phub.command.base.value"
@@ -54,12 +55,8 @@ writes.set_state = { fields = { id = NAME, text = TEXT, revision = NAME }, run =
   return node:ask({ "set_state", actor_names.HUB, given.id, change, WRITE_MS }, WRITE_MS + ANSWER_MS)
 end }
 
-local function is_cause(key) return key ~= false and NAME(key) or nil end
-
--- With the key of the cause that the user has seen, a run that has recovered meanwhile is left alone.
-writes.abandon = { fields = { hub = NAME, id = NAME, cause = is_cause }, run = function(node, given)
-  local question = { "abandon", given.id, given.hub, given.cause or nil }
-  return node:ask(question, WRITE_MS + ANSWER_MS)
+writes.abandon = { fields = { hub = NAME, id = NAME, run = NAME }, run = function(node, given)
+  return runs.abandon(node, given.id, given.hub, given.run)
 end }
 
 return writes

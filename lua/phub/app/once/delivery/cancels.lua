@@ -150,16 +150,24 @@ end
 ---@return boolean
 function cancels.is_ignored(run) return (run.fenced_calls or 0) >= FENCED_CALLS end
 
---- Has the next instance discard the running or suspended callback. False if the instance has ended first.
----@param self phub.once.instance
----@param warning string
----@return boolean
-function cancels.abandon(self, warning)
+-- The callback may end at any moment, so the check and the mark are one step.
+local function mark_abandoned(self, is_meant)
+  if is_meant and not is_meant() then return false end
   if self.run and self.run.message.body then journal.begin(self, self.run) end
   if self.journal then
     self.journal.head.abandoned = true
     self:put(instances.JOURNAL, self.journal.head)
   end
+  return true
+end
+
+--- Has the next instance discard the running or suspended callback. False if the instance has ended first.
+---@param self phub.once.instance
+---@param warning string
+---@param is_meant? fun(): boolean  false: another callback has taken its place, and stays
+---@return boolean
+function cancels.abandon(self, warning, is_meant)
+  if not core.undisturbed(mark_abandoned, self, is_meant) then return false end
   self:log("warn", warning)
   if self.journal and not self:checkpoint() then return false end
   core.once_roll_back(self.pid, true)

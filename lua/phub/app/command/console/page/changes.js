@@ -105,10 +105,16 @@ export function editState(id, { text, revision }) {
   open({ title: `Edit ${id}`, fields: editor, verb: 'Replace', review });
 }
 
-export function abandon(hub, id, what, cause = false) {
-  const summary = h('p', {}, `Discard the ${what} of `, code(id), '? The calls and steps that were made are not undone.');
+const KINDS = { suspended: 'suspended run', running: 'run in progress', cast: 'failing cast' };
+
+// `run` is the one that the page showed at the click. The cluster discards no other.
+export function abandon(hub, id, run) {
+  const summary = [
+    h('p', {}, `Discard this ${KINDS[run.kind]} of `, code(id), run.target && [' to ', code(run.target)], '?'),
+    h('pre', {}, run.message), run.error && notice(run.error),
+    run.kind !== 'cast' && h('p', {}, 'The calls and steps that were made are not undone.')];
   async function send() {
-    const { suspended, failing_casts: casts } = await ask('abandon', { hub, id, cause });
+    const { suspended, failing_casts: casts } = await ask('abandon', { hub, id, run: run.id });
     return [notice('This was discarded:', 'good'), h('pre', {}, suspended?.journal.join('\n') ?? casts[0].message)];
   }
   open({ title: 'Abandon', verb: 'Abandon', review: () => ({ summary, send }) });

@@ -52,18 +52,21 @@ function timeline(once) {
       : item('pending', 'now', null, activity(once)));
 }
 
-// Null if the child is idle. The button is on what `phub abandon` would discard.
+// Null if the child is idle.
 export function runCard(hub, id, why) {
   const once = why.holder?.once ?? {};
   const { suspended, running, failing_casts: casts } = once;
   if (!suspended && !running && !casts) return null;
-  const button = what => session.canWrite &&
-    h('button.danger', { onclick: () => abandon(hub, id, what, once.run?.cause?.key) }, 'Abandon');
+  const button = run => session.canWrite && run?.id &&
+    h('button.danger', { onclick: () => abandon(hub, id, run) }, 'Abandon');
+  const ofCasts = why.runs.filter(run => run.kind === 'cast');
+  const title = suspended ? 'Suspended run' : 'Run in progress';
   return [
-    suspended && card(['Suspended run', button('suspended run')], timeline(once)),
-    !suspended && running && card(['Run in progress', !casts && button('current run')], timeline(once)),
-    casts && card(['Failing casts', !suspended && button('oldest failing cast')], table(['To', 'Message', 'Attempts', 'Error'],
-      casts.map(cast => [childLink(cast.child, cast.hub), code(cast.message), cast.attempts, cast.error]))),
+    (suspended || running) && card([title, button(why.runs.find(run => run.kind !== 'cast'))], timeline(once)),
+    casts && card('Failing casts', h('ul.problems.casts', {}, casts.map((cast, i) => h('li', {}, h('div', {},
+      h('p', {}, code(cast.message), ' to ', childLink(cast.child, cast.hub), muted(`, ${counted(cast.attempts, 'attempt')}`)),
+      h('pre.bad', {}, cast.error), muted('Later messages to that target wait. Deploy a fix, or abandon the cast.')),
+    button(ofCasts[i]))))),
   ];
 }
 

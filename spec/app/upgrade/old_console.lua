@@ -1,0 +1,55 @@
+-- The console and `phub abandon --run` beside a node of the previous release, whichever node they ask.
+-- `make mixed` runs this.
+--
+--   eval "$(make env)"; lua5.4 spec/app/upgrade/old_console.lua OTHER_TREE
+local assert = require "luassert"
+local commands = require "spec.support.commands"
+local consoles = require "spec.support.console"
+local eventually = require "spec.support.eventually"
+local gateway = require "spec.app.support.gateway"
+
+local JOBS, MS = "spec/app/support/jobs.lua", gateway.MS
+
+local other = arg[1] or error "which other tree?"
+local _ <close> = setmetatable({}, { __close = gateway.finish })
+local old = gateway.serve(JOBS, { tree = other, args = { "--cluster-size", "2" } })
+local new = gateway.serve(JOBS, { args = { "--cluster-size", "2", "--join", old.name } })
+old:await_ready()
+new:await_ready()
+
+local function phub(name, ...) return commands.phub { name, "--at", new.name, ... }:wait(MS).code end
+
+local count = 0
+local function job_on(console, node)
+  while true do
+    count = count + 1
+    local id = "job:" .. count
+    console:ask("call", { id = id, method = "count", args = "", key = "k" })
+    if console:ask("why", { hub = "actors", id = id }).holder.node == node.name then return id end
+  end
+end
+
+-- The same method is queued twice. A request for the first must spare the second.
+local function check_abandon(console, id, ...)
+  local function await_run(earlier)
+    return eventually(function()
+      local run = console:ask("why", { hub = "actors", id = id }).runs[1]
+      return run and run.id ~= earlier and run.id
+    end, MS)
+  end
+  for _ = 1, 2 do assert.equal(0, phub("cast", id, ...)) end
+  local first = await_run()
+  console:ask("abandon", { hub = "actors", id = id, run = first })
+  local second = await_run(first)
+  local _, refusal = console:post("/api/abandon", { hub = "actors", id = id, run = first })
+  assert.matches("nothing was discarded", refusal.error.message)
+  assert.equal(0, phub("abandon", id, "--run", second))
+end
+
+for _, asked in ipairs { old, new } do
+  local console = consoles.start(asked.name, "--write")
+  for _, holder in ipairs { old, new } do
+    check_abandon(console, job_on(console, holder), "work", "same", "3600000")
+    check_abandon(console, job_on(console, holder), "spoil", "same")
+  end
+end
