@@ -99,7 +99,8 @@ local function writer(level)
   if not core.log_is_shown(level) then return function() end end
   return function(message, fields)
     local pid = find_principal()
-    if is_receiver(pid) or attempts.is_repeating and attempts.is_repeating() then return end
+    if is_receiver(pid) or attempts.is_check then return end
+    if attempts.is_repeating and attempts.is_repeating() then return end
     local json = encode_fields(find_context(pid), fields)
     local text = utf8_prefix(text_of(message), 2 * LINE_BYTES):gsub("\n[ \t]*", " <- ")
     core.log_program(level, shorten(text, LINE_BYTES - #json), json)

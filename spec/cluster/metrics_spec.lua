@@ -125,6 +125,26 @@ describe("operating a cluster", function()
     assert.matches('\nphub_build_info{version="' .. require "phub.core".version .. '",', text, 1, true)
   end)
 
+  it("writes the program's metrics as promtool accepts them, whatever their labels are", function()
+    start_watched()
+    c[1]:eval [[
+      local options = { help = 'A "b" \\ \n', labels = { "a", "b" }, max_series = 4 }
+      local counter = phub.meter.counter("runs_total", options)
+      local gauge, histogram = phub.meter.gauge("level", options), phub.meter.histogram("wait_seconds", options)
+      phub.meter.histogram("unused_bytes", { buckets = {} })
+      for _, value in ipairs { 'a"} 1\n\\', "\0\r\xff", "x" .. ("é"):rep(99), 1e300, true, "" } do
+        for _ = 1, 2 do
+          counter:add(1e308, { a = value })
+          gauge:add(-1e308, { b = value })
+          histogram:observe(1e-9, { a = value, b = value })
+        end
+      end]]
+    local _, text = scrape()
+    promtool({ "check", "metrics" }, text)
+    assert.matches('\nruns_total{overflow="true"} +Inf\n', text, 1, true)
+    assert.matches('\nwait_seconds_bucket{overflow="true",le="0.005"} 4\n', text, 1, true)
+  end)
+
   it("has alert rules that pass their tests", function()
     promtool { "test", "rules", "examples/prometheus/alerts_test.yml" }
   end)

@@ -73,6 +73,7 @@ describe("the manual", function()
     folders.write(file, [[
       local actor = require "phub.actor"
       require "phub.sql"
+      require "phub.meter".gauge "own"
       actor.limit("mail", { rate = 1 })
       local Lamp = actor("lamp", { public = { light = "" } })
       function Lamp:light() self.is_lit = true end
@@ -83,7 +84,7 @@ describe("the manual", function()
       within = { "env", "OTEL_EXPORTER_OTLP_ENDPOINT=" .. collector.url } })
     assert.equal(200, (node:await_ready():post("/lamp/a/light", "{}")))
     local served = {}
-    for name in node:metrics():gmatch "# TYPE (%S+)" do served[name] = true end
+    for name in node:metrics():gmatch "# TYPE (phub_%S+)" do served[name] = true end
     assert.same(served, listed)
   end)
 

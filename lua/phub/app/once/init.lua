@@ -222,8 +222,7 @@ function once.is_dry() return dry.examiner ~= false end
 attempts.current = notes.replayed_run
 attempts.trace = origins.trace
 
--- A dry replay has stored values, which must stay out of the logs of CI.
-function attempts.is_repeating() return once.is_dry() or notes.replayed_run() ~= nil and waits.is_retracing() end
+function attempts.is_repeating() return notes.replayed_run() ~= nil and waits.is_retracing() end
 
 -- ---- For operators
 

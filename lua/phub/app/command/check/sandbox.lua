@@ -1,6 +1,7 @@
 -- Loads the program that is being checked, in such a way that phub reaches nothing outside this OS process.
 --
 -- This is no protection against the program: what its top level or its C libraries do really happens.
+local attempts = require "phub.internal.attempts"
 local core = require "phub.core"
 local declarations = require "phub.app.testing.declarations"
 local phub = require "phub"
@@ -40,6 +41,7 @@ local function cut_off()
   rawset(phub.node, "start", do_nothing)
   rawset(phub, "start_link", start_empty_hub)
   rawset(transport, "send", refuse)
+  attempts.is_check = true
   phub.log_to(do_nothing)
   rawset(phub, "log_to", do_nothing)
 end
