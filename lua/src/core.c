@@ -20,6 +20,7 @@
 #include "modules/modules.h"
 #include "node/node.h"
 #include "process/exit_group.h"
+#include "process/reclaim.h"
 #include "storage/client.h"
 #include "storage/connection.h"
 #include "storage/storage.h"
@@ -367,6 +368,7 @@ int luaopen_phub_core(lua_State *L) {
   if (!ctx) ctx = context_new(L);
   if (!ctx->rt) context_start(ctx, L);
   if (!ctx->main_task.ctx) lph_main_start(ctx, L);
+  if (!ctx->reclaim) lph_reclaim_start(ctx, L);
   if (!ctx->kind_slots[LPH_KIND_ERROR]) {
     lua_newtable(L);
     lph_kind_set(ctx, L, LPH_KIND_ERROR);

@@ -149,12 +149,14 @@ describe("phub.json", function()
   it("refuses what only a lenient parser would read", function()
     for _, text in ipairs {
       "\v1", "[1,\f2]", '{} "open', "01", "1 x", "[1", "/**/1", "-9223372036854775809", "-1e999",
-      '"\xC0\x80"', '"\xED\xA0\x80"', '"\xF4\x90\x80\x80"', '{"a\\u0000":1}', '{"a":null,"a":1}', '{"a":1,"\\u0061":null}',
+      '"\xC0\x80"', '"\xED\xA0\x80"', '"\xF4\x90\x80\x80"', '{"a\\u0000":1}', '{"a":null,"a":1}',
+      '{"a":1,"\\u0061":null}',
       [["\udc00"]], [["\ud800\u0041"]], [["\ud800\ud800"]], [["\ud800\\x"]], [["\ud800\\u"]], [["\ud8]], [["\u0041\]],
     } do
       assert.matches("^invalid_json: line 1, column %d+: ", problem(json.decode(text)))
     end
-    assert.same({ math.mininteger, 0, "😀\\ud800\0" }, json.decode [=[[-9223372036854775808, -0, "\uD83D\ude00\\ud800\u0000"]]=])
+    assert.same({ math.mininteger, 0, "😀\\ud800\0" },
+      json.decode [=[[-9223372036854775808, -0, "\uD83D\ude00\\ud800\u0000"]]=])
     assert.matches("^invalid_json: line 1", problem(json.decode("[null, ", { null = false })))
   end)
 
@@ -167,7 +169,8 @@ describe("phub.json", function()
         assert.equal(text, json.encode(json.decode(text)))
       end
       assert.matches("duplicate object key", problem(json.decode(object .. ',"00001":1}')))
-      assert.matches(("^invalid_json: %%[%d%%]: null"):format(n), problem(json.decode(array .. "null]", { null = false })))
+      assert.matches(("^invalid_json: %%[%d%%]: null"):format(n),
+        problem(json.decode(array .. "null]", { null = false })))
     end
     local deepest = ("[" .. ("0,"):rep(62)):rep(1000) .. "0" .. ("]"):rep(1000)
     assert.equal(63, #json.decode(deepest, { max_depth = 1000 }))

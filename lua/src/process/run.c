@@ -4,6 +4,7 @@
 
 #include "process/exit_group.h"
 #include "process/lsched.h"
+#include "process/reclaim.h"
 #include "values/advice.h"
 
 static const char os_exit_key = 0, leave_key = 0, trace_key = 0, ending_key = 0,
@@ -193,6 +194,7 @@ void lph_drive_turn(lph_ctx *ctx) {
     lph_exit_group_note_turn(ctx);
     leave_program(ctx, 128 + ctx->signal);
   }
+  if (ctx->reclaim && !ctx->leaves) lph_reclaim_check(ctx->reclaim);
   bool has_left = ctx->leaves && !ctx->leaver;
   if (has_left && lph_exit_group_may_close(ctx)) ctx->exits = true;
 }

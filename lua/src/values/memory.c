@@ -15,6 +15,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "values/values.h"
@@ -124,8 +125,60 @@ static void *allocate(void *ud, void *block, size_t old, size_t size) {
   return NULL;
 }
 
+bool lph_memory_is_own(lua_State *L) {
+  return lua_getallocf(L, NULL) == allocate;
+}
+
+#if MI_MALLOC_VERSION >= 200 && MI_MALLOC_VERSION < 212
+/* These versions return a free page after a delay, and only when they next allocate in its segment.
+ * mi_collect does not cut that short. So the delay is off during a trim. */
+long lph_memory_trim_begin(void) {
+  long delay = mi_option_get(mi_option_decommit_delay);
+  if (delay) mi_option_set(mi_option_decommit_delay, 0);
+  return delay;
+}
+
+/* For the pages that were freed earlier: takes all free room in blocks that each need a page of
+ * their own, and frees them. Only their first bytes are touched. */
+static void visit_segments(void) {
+  enum { OWN_PAGE = 160 * 1024 };
+  struct rusage usage;
+  if (getrusage(RUSAGE_SELF, &usage) < 0) return;
+  void **last = NULL, **block;
+  for (long kb = 0; kb < usage.ru_maxrss && (block = mi_malloc(OWN_PAGE)); kb += OWN_PAGE / 1024) {
+    *block = last;
+    last = block;
+  }
+  while ((block = last)) {
+    last = *block;
+    mi_free(block);
+  }
+}
+
+/* A thread that has begun during another one's trim has seen no delay, and restores none. */
+void lph_memory_trim_end(long delay) {
+  if (delay) mi_option_set(mi_option_decommit_delay, delay);
+}
+#else
+long lph_memory_trim_begin(void) {
+  return 0;
+}
+
+static void visit_segments(void) {}
+
+void lph_memory_trim_end(long delay) {
+  (void)delay;
+}
+#endif
+
+void lph_memory_trim(void) {
+  visit_segments();
+  mi_collect(true);
+  ph_env_trim();
+}
+
 bool lph_push_block(lua_State *L, char *block, size_t len) {
-  bool offers = len > LARGE && lua_getallocf(L, NULL) == allocate;
+  bool offers = len > LARGE && lph_memory_is_own(L);
   offer.block = offers ? block : NULL;
   offer.size = LPH_STRING_HEAD + len + 1;
   offer.taken = false;

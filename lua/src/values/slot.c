@@ -47,6 +47,7 @@ uint32_t lph_slot_new(lph_ctx *ctx, lua_State *L) {
                      : PH_CONTAINER(ctx->chunks_free.next, lph_chunk, list);
   if (c->nfree == SLOTS) ctx->chunks_empty--;
   uint32_t i = c->free[--c->nfree];
+  ctx->slots_used++;
   if (c->nfree == 0) ph_list_remove(&c->list);
   lua_rawgeti(L, LUA_REGISTRYINDEX, c->ref);
   lua_pushvalue(L, -2);
@@ -88,6 +89,7 @@ void lph_slot_drop(lph_ctx *ctx, uint32_t slot) {
   lua_rawseti(L, -2, (slot - 1) % SLOTS + 1);
   lua_pop(L, 1);
   c->free[c->nfree++] = (uint8_t)((slot - 1) % SLOTS);
+  ctx->slots_used--;
   if (c->nfree == 1) ph_list_push(&ctx->chunks_free, &c->list);
   if (c->nfree == SLOTS) chunk_empty(ctx, c);
 }

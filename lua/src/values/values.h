@@ -7,6 +7,14 @@
 /* slot.c */
 void lph_slots_free(lph_ctx *ctx);
 
+/* memory.c */
+bool lph_memory_is_own(lua_State *L); /* lph_memory_replace has given the state its allocator */
+/* lph_memory_trim returns the free pages of both allocators to the system. Call it, and free what
+ * it is to return, between the other two. The last takes the result of the first. */
+long lph_memory_trim_begin(void);
+void lph_memory_trim(void);
+void lph_memory_trim_end(long delay);
+
 /* value.c */
 /* A table of LPH_KIND_JSON_DECODED is a map whose header is wider than its size requires. So it is
  * an ordinary map for hashes, for SQL and for older releases. A larger one loses its kind. */
