@@ -48,7 +48,7 @@ local PARTS = {
   -- `tasks` and `presence` are the side of the program's actor, and `hidden` has phub's own actors.
   actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "image", "server",
     "hidden_types", "hidden" },
-  gateway = { "base", "limits", "auth", "live", "call", "http", "route", "websocket" },
+  gateway = { "base", "limits", "auth", "live", "call", "http", "route", "websocket", "socket" },
   command = { "base" },
 }
 

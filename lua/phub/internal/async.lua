@@ -158,6 +158,13 @@ function release(pid)
   end
 end
 
+--- Takes a process out of its scope. Its jobs end or are handed over, as if the process had ended.
+---@param pid phub.pid
+function async.end_scope(pid)
+  scopes[pid] = nil
+  release(pid)
+end
+
 --- Kills the function, and the functions that it has started.
 ---@param job phub.async.job
 ---@return boolean  false if the future was completed already

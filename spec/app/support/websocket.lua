@@ -7,7 +7,9 @@ local gateway = require "spec.app.support.gateway"
 local os_process = require "spec.support.os_process"
 local uv = require "luv"
 
-local websocket = { TEXT = 1, CLOSE = 8, PING = 9, PONG = 10, APP = "spec/app/support/socket_app.lua" }
+local websocket = {
+  TEXT = 1, BINARY = 2, CLOSE = 8, PING = 9, PONG = 10, APP = "spec/app/support/socket_app.lua",
+}
 
 local MASK = { 0x37, 0xFA, 0x21, 0x3D }
 
@@ -97,6 +99,18 @@ function Client:next()
   error "only heartbeats arrive"
 end
 
+--- For gateway.socket: the next text, `{ bytes = payload }`, or at the end the close code and its reason. Answers pings.
+function Client:receive()
+  while true do
+    local opcode, payload = self:frame()
+    if not opcode then return 1006 end
+    if opcode == websocket.CLOSE then return payload == "" and 1005 or (">I2"):unpack(payload), payload:sub(3) end
+    if opcode == websocket.TEXT then return payload end
+    if opcode == websocket.BINARY then return { bytes = payload } end
+    if opcode == websocket.PING then self:write(websocket.frame(websocket.PONG, payload)) end
+  end
+end
+
 --- Skips messages until the end, and returns the close code.
 function Client:close_code()
   while true do
@@ -116,14 +130,14 @@ function Client:ask(message)
 end
 
 --- Sends a handshake. Returns a client if that is accepted, and the status, the body and the headers.
-function websocket.connect(node, headers)
+function websocket.connect(node, headers, path)
   local all = {
     Upgrade = "websocket", Connection = "Upgrade", ["Sec-WebSocket-Version"] = 13, Authorization = false,
     ["Sec-WebSocket-Key"] = "dGhlIHNhbXBsZSBub25jZQ==", ["Content-Length"] = false,
   }
   for name, value in pairs(headers or {}) do all[name] = value end
   local connection = node:connect()
-  local status, body, received = connection:send("GET", "/_socket", nil, all):response()
+  local status, body, received = connection:send("GET", path or "/_socket", nil, all):response()
   connection.socket:setoption("tcp-nodelay", true)
   return status == 101 and setmetatable({ socket = connection.socket, id = 0 }, Client) or nil, status, body, received
 end

@@ -2,6 +2,7 @@
 --
 --   service.lua    starts the HTTP server (phub/httpd), which has the connections, and a process for each request
 --   router.lua     parses the URL, authenticates, has the request admitted, and chooses its handler
+--   socket/        the program's own protocols on a WebSocket
 --   websocket/     calls and views as the messages of a WebSocket
 --   route/         the program's own routes
 --   http/          the gateway's endpoints, their input and their responses
@@ -92,6 +93,16 @@ function gateway.route(pattern, handler)
   handler = callable.to_function(handler)
   if type(handler) ~= "function" then schema.argerror(2, "route", "function", handler) end
   patterns.add(pattern, handler)
+end
+
+--- Declares a WebSocket with the program's own protocol for all gateways of this node. Raises like `route`.
+---@param path string  such as "/devices/{name}"
+---@param options phub.gateway.socket_options
+function gateway.socket(path, options)
+  if type(path) ~= "string" then schema.argerror(1, "socket", "string", path) end
+  if type(options) ~= "table" then schema.argerror(2, "socket", "table", options) end
+  local problem = require "phub.app.gateway.socket".declare(path, options)
+  if problem then error("gateway.socket: " .. problem, 2) end
 end
 
 ---@param value any

@@ -63,6 +63,7 @@ local function serve_route(request, config, path, route)
   if denial and denial.status == 503 then return handler.without_cors(denial) end -- the token cannot be checked now
   if denial then request.user = nil end
   request.is_backend = config.secrets ~= nil and not denial and not request.user
+  if route.upgrade then return route.upgrade(request, path, config) end
   return handler.serve(route, request, path, config)
 end
 

@@ -40,6 +40,7 @@ local view = require "phub.app.gateway.live.view"
 ---@field timeout integer
 ---@field io_timeout integer
 ---@field liveness phub.gateway.liveness
+---@field socket_liveness phub.gateway.liveness  of gateway.socket
 ---@field max_body integer
 ---@field max_calls integer
 ---@field budgets phub.gateway.budgets
@@ -151,6 +152,7 @@ function settings.configure(options)
   config.reuse_port = options.reuse_port
   config.budgets = Budgets.new(options.budgets, config.max_calls)
   config.liveness = liveness.new(config.client_heartbeat, config.client_timeout)
+  config.socket_liveness = liveness.pings_only(config.client_timeout)
   config.is_dev, config.is_local = options.dev == true, options.dev or not forms
   if config.is_dev or once.has_rehearsals() then view.warn_of_calls() end
   if config.is_local and not access.is_loopback(config.listen) then

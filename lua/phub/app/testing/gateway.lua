@@ -25,6 +25,9 @@ local gateway = {}
 
 local SECRET = "the secret of gateways in phub.testing" -- unless the environment has one
 local TOKEN_SECONDS = 3600
+local HANDSHAKE = { -- completes a request with Upgrade: websocket
+  connection = "Upgrade", ["sec-websocket-version"] = "13", ["sec-websocket-key"] = ("A"):rep(22) .. "==",
+}
 
 local function is_string(value) return type(value) ~= "string" and "a string" or nil end
 
@@ -114,6 +117,9 @@ function gateway.route(given)
     host = "localhost", ["content-type"] = content_type, authorization = authorization_of(given, config.secrets[1]),
   }
   for name, value in pairs(given.headers or {}) do headers[name:lower()] = tostring(value) end
+  if headers.upgrade == "websocket" then
+    for name, value in pairs(HANDSHAKE) do headers[name] = headers[name] or value end
+  end
   local request = {
     method = (given.method or body and "POST" or "GET"):upper(), target = given.path, version = "HTTP/1.1",
     headers = headers, body = body or "", address = given.address or "127.0.0.1", type_label = "", method_label = "",

@@ -11,6 +11,7 @@ local liveness = {}
 ---@field timeout integer  the client is gone when an acknowledgement is this late
 
 local ACKS_PER_TIMEOUT = 3
+local NEVER = 1 << 50
 
 ---@param heartbeat integer
 ---@param timeout integer
@@ -18,6 +19,13 @@ local ACKS_PER_TIMEOUT = 3
 function liveness.new(heartbeat, timeout)
   local beats_per_ack = math.max(timeout // ACKS_PER_TIMEOUT // heartbeat, 1) -- a ping then shares a heartbeat's write
   return { heartbeat = heartbeat, ack = beats_per_ack * heartbeat, timeout = timeout }
+end
+
+--- For a protocol of the program, in which a heartbeat would be a foreign message.
+---@param timeout integer
+---@return phub.gateway.liveness
+function liveness.pings_only(timeout)
+  return { heartbeat = NEVER, ack = timeout // ACKS_PER_TIMEOUT, timeout = timeout }
 end
 
 return liveness

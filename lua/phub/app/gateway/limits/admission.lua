@@ -13,6 +13,7 @@ local metrics = require "phub.app.gateway.base.metrics"
 local once = require "phub.app.once"
 local one_way = require "phub.app.gateway.limits.one_way"
 local overload = require "phub.app.gateway.limits.overload"
+local reclaim = require "phub.httpd.reclaim"
 local registry = require "phub.app.actor.base.registry"
 local Slots = require "phub.app.gateway.limits.slots"
 local stored_keys = require "phub.app.gateway.limits.stored_keys"
@@ -22,6 +23,7 @@ local admission = {}
 local REQUEST_BYTES = 4096
 local TEXT_FACTOR, TABLE_FACTOR = 4, 32 -- memory for each byte of a body
 local MAX_REQUEST_BYTES = 64 << 20      -- any request must fit into an idle gateway
+local SMALL_MESSAGE = 4096              -- is never refused: each socket holds only one
 local READ_SLOTS = 8
 local FIND_SLOTS, MAX_FINDS, MAX_FINDS_OF_USER, FIND_WAIT_MS = 4, 256, 32, 1000
 local MAX_HOLD_MS = 60000
@@ -81,6 +83,22 @@ end
 function admission.count_served(lease)
   local flow = lease.flow
   if flow then flow.served = flow.served + 1 end
+end
+
+--- Takes the memory of a message for gateway.socket, or refuses. The socket's stream stands for a request in progress.
+---@param lease phub.gateway.lease  of the socket
+---@param data string
+---@return phub.gateway.failure?
+function admission.begin_message(lease, data)
+  local bytes = math.min(#data * TEXT_FACTOR, MAX_REQUEST_BYTES)
+  if #data > SMALL_MESSAGE then return lease:take("call_bytes", bytes) end
+  lease:add("call_bytes", bytes)
+end
+
+---@param lease phub.gateway.lease  of the socket
+function admission.end_message(lease)
+  reclaim.note(lease.call_bytes)
+  lease:add("call_bytes", -lease.call_bytes)
 end
 
 -- ---- reads and finds -----------------------------------------------------------------------------
@@ -261,6 +279,13 @@ local function end_needless_waits(budgets)
   end
 end
 
+---@param budgets phub.gateway.budgets
+---@param deadline number
+local function await_sockets(budgets, deadline)
+  while budgets.sockets > 0 and now() < deadline do core.sleep(STOP_POLL_MS) end
+  core.yield() -- the keeper of the last callback's functions begins to count
+end
+
 --- Stops a server. The requests in progress are finished, except for those to a suspended actor.
 ---@param server phub.httpd.server
 ---@param config phub.gateway.config  of the server
@@ -268,6 +293,8 @@ end
 function admission.stop(server, config, grace)
   local budgets = config.budgets
   local deadline = now() + grace + config.timeout
+  -- A socket may have to finish a callback, answer a message that it has read, and run `closed`.
+  if budgets.sockets > 0 then deadline = deadline + 2 * config.timeout end
   budgets.is_stopping = true
   core.spawn(function()
     while budgets.is_stopping do
@@ -276,6 +303,7 @@ function admission.stop(server, config, grace)
     end
   end)
   server:stop(grace)
+  await_sockets(budgets, deadline)
   one_way.await(config, deadline)
   budgets.is_stopping = false
   end_needless_waits(budgets)

@@ -42,6 +42,7 @@ local schema = require "phub.internal.schema"
 ---@field unanswered table<string, integer>  calls, by the actor's id
 ---@field waiting table<phub.gateway.lease, phub.pid>  the leases of those calls, and the processes of their requests
 ---@field flows table<table, phub.gateway.flow>  for admission.lua
+---@field sockets integer  of gateway.socket, until their `closed` has returned
 ---@field is_stopping? boolean  for admission.lua
 ---@field package max_calls integer
 ---@field package accounts table<any, phub.gateway.account>
@@ -81,6 +82,7 @@ for name in pairs(DEFAULTS) do Budgets.RULES[name] = schema.integer(1, 1 << 50) 
 
 local FURTHER_RESOURCES = { "key_bytes", "streams", "watches", "unsent_bytes" }
 local MAX_CALL_BYTES, MAX_WATCHED = 256 << 20, 100000
+local MAX_UNSENT_BYTES = 128 << 20 -- for senders that cannot wait
 local WATCH_BYTES = 4096
 local TURN_SLOTS = 1024 -- accounts are hashed to them. A collision costs a user at most one short pause
 local BACKENDS = {}
@@ -131,6 +133,13 @@ function Account:is_within_budget(resource)
   local held = self[resource]
   if resource == "unsent_bytes" then held = held + self.budgets.transport.unsent(self.number) end
   return held < self.budgets.budget[resource]
+end
+
+--- True if a sender that cannot wait may queue so many more bytes for this account's clients.
+---@param bytes integer
+---@return boolean
+function Account:may_queue(bytes)
+  return self.budgets.unsent_bytes + bytes <= MAX_UNSENT_BYTES and self:is_within_budget "unsent_bytes"
 end
 
 --- Refuses a request that needs `amount` more of the resource, or returns nil.
@@ -282,6 +291,7 @@ Lease.__close = Lease.close
 function Budgets.new(given, max_calls)
   local self = {
     budget = {}, max_calls = max_calls, accounts = {}, unfinished_turns = {}, unanswered = {}, waiting = {}, flows = {},
+    sockets = 0,
   }
   for name, default in pairs(DEFAULTS) do
     self.budget[name] = given and given[name] or default

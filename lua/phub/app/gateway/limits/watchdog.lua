@@ -1,4 +1,4 @@
--- Kills the process of a request in which `allow`, a view or a list's query outlasts the request's time.
+-- Kills the process in which `allow`, a view, a list's query or a socket's callback outlasts its time.
 --
 -- These functions run in the process of their request, since a process of its own would add 7 % to the cost of a user's
 -- call. The owner of a killed process answers for it, in a <close> variable that finds `overdue` in the asker.
@@ -16,7 +16,7 @@ local POLL_MS = 50
 ---@field asker phub.gateway.asker
 ---@field deadline number
 ---@field report fun(def: phub.actor.definition): phub.gateway.failure
----@field def phub.actor.definition
+---@field def? phub.actor.definition
 
 local limits = {} ---@type table<phub.pid, phub.gateway.time_limit>
 local is_running = false
@@ -49,7 +49,7 @@ end
 ---@param asker phub.gateway.asker
 ---@param deadline number  by core.now
 ---@param report fun(def: phub.actor.definition): phub.gateway.failure  logs the kill, and returns the answer
----@param def phub.actor.definition
+---@param def? phub.actor.definition
 ---@return phub.pid
 function watchdog.begin_limit(asker, deadline, report, def)
   local pid = core.self()

@@ -104,11 +104,12 @@ end
 ---@param route phub.gateway.route
 ---@param request phub.gateway.route_request
 ---@param attempt phub.gateway.attempt
+---@param fn phub.gateway.handler
 ---@return phub.gateway.response
-local function respond(route, request, attempt)
+local function respond(route, request, attempt, fn)
   local account = attempt.lease.account
   if #request.body > LARGE_BODY then turns.spend(account) end -- the handler will probably decode the body
-  local ok, returned = xpcall(route.handler, with_traceback, request)
+  local ok, returned = xpcall(fn, with_traceback, request)
   if not ok then
     local caught = returned --[[@as table]]
     return refuse(failure_of(route, attempt, async.unwrap(caught.raised, caught.traceback)))
@@ -153,8 +154,9 @@ end
 ---@param request phub.gateway.request
 ---@param path string[]
 ---@param config phub.gateway.config
+---@param fn phub.gateway.handler
 ---@return phub.gateway.response
-local function run(route, request, path, config)
+local function run(route, request, path, config, fn)
   local timeout = request.timeout or config.timeout
   local lease, given, reply = request.lease, request_for(route, request, path), nil
   local origin = once.entered_origin()
@@ -163,7 +165,7 @@ local function run(route, request, path, config)
   local pid, ref = assert(core.spawn_monitor(function()
     local _ <close> = once.enter_origin("route", route.pattern, origin and origin.trace, new_guard(attempt))
     senders.assign(core.self(), sender)
-    reply = respond(route, given, attempt)
+    reply = respond(route, given, attempt, fn)
     if reply.status < 503 then admission.count_served(lease) end
   end))
   local _ <close> = setmetatable({ pid = pid }, Running)
@@ -175,16 +177,26 @@ local function run(route, request, path, config)
   return refuse(ended and route_failed(ended[4]) or LATE)
 end
 
---- Answers a request whose sender is known. Strangers, who are neither users nor backends, share the route's account.
+--- Strangers, who are neither users nor backends, share the route's account.
+---@param route phub.gateway.route
+---@param sender { user?: table, is_backend?: boolean }
+---@param config phub.gateway.config
+---@return phub.gateway.lease
+function handler.lease_for(route, sender, config)
+  return config.budgets:lease(sender.user and sender.user.sub or not sender.is_backend and route or nil)
+end
+
+--- Answers a request whose sender is known.
 ---@param route phub.gateway.route
 ---@param request phub.gateway.request
 ---@param path string[]
 ---@param config phub.gateway.config
+---@param fn? phub.gateway.handler  runs instead of the route's handler
 ---@return phub.gateway.response
-function handler.serve(route, request, path, config)
-  request.lease = config.budgets:lease(request.user and request.user.sub or not request.is_backend and route or nil)
+function handler.serve(route, request, path, config, fn)
+  request.lease = handler.lease_for(route, request, config)
   local denial = admission.admit(request.lease, config, request.body, route)
-  return denial and refuse(denial) or run(route, request, path, config)
+  return denial and refuse(denial) or run(route, request, path, config, fn or route.handler)
 end
 
 return handler

@@ -9,6 +9,7 @@ local patterns = {}
 ---@field handler phub.gateway.handler
 ---@field params table<integer, string>  names by the position of their segment
 ---@field place string  where the route was declared
+---@field upgrade? fun(request: any, path: string[], config: any): phub.gateway.response  answers for gateway.socket
 
 ---@class phub.gateway.route_node  of a tree with one level for each segment
 ---@field literals table<string, phub.gateway.route_node>
@@ -54,6 +55,7 @@ end
 --- Raises if the pattern is malformed, or matches the same requests as an earlier one.
 ---@param pattern string
 ---@param handler phub.gateway.handler
+---@return phub.gateway.route
 function patterns.add(pattern, handler)
   local method, segments, params = parse(pattern)
   local node = root
@@ -69,6 +71,7 @@ function patterns.add(pattern, handler)
   }
   node.routes[method], count = route, count + 1
   if segments[1] then by_first_segment[segments[1]] = route end
+  return route
 end
 
 ---@return boolean

@@ -17,7 +17,7 @@ local senders = require "phub.internal.senders"
 local Sender = {}
 Sender.__index = Sender
 
----@param request phub.gateway.request
+---@param request { user?: table, is_backend?: boolean, headers: table }
 ---@return phub.gateway.sender
 function Sender.new(request)
   return setmetatable({

@@ -17,12 +17,14 @@ local STRANGER_BYTES = 16384  -- all input up to and including the token, with P
 local PIECE_BYTES = 16
 local SMALL_BYTES = 4096      -- such an incomplete message needs no budget
 local PROGRESS_BYTES = 16384  -- a message gets the timeout anew for each of these
+local MAX_UNSENT = 4 << 20    -- beyond which `push` closes the connection
 local HEARTBEAT, PING = frames.text "{}", frames.new(frames.PING, "")
 local codes = frames.codes
 
 ---@class phub.gateway.socket_handler
 ---@field check_deadline fun(self: any): number  returns the ms until its deadline, and closes the connection after it
----@field on_message fun(self: any, text: string)
+---@field await_turn fun(self: any)  returns when the next message may be read
+---@field on_message fun(self: any, data: string, is_binary: boolean)
 ---@field drain fun(self: any)  the gateway stops
 ---@field stop fun(self: any)  the connection has begun to close
 
@@ -42,6 +44,9 @@ local codes = frames.codes
 ---@field private heard_at number
 ---@field private pinged_at? number  nil once the client has shown life
 ---@field private sent_at number  of the last text message
+---@field private takes_binary? true
+---@field private close_code? integer  of the first close frame
+---@field private closing_ms? number  for the last frames, instead of CLOSING_MS
 local Connection = { pong_ms = 3000 } -- tests on a loaded machine need more
 Connection.__index = Connection
 
@@ -65,8 +70,18 @@ function Connection:admit(lease, max_bytes)
   self.lease, self.max_bytes = lease, max_bytes
 end
 
+--- For a protocol of the program, which may be binary.
+---@param liveness phub.gateway.liveness
+function Connection:use_own_protocol(liveness)
+  self.takes_binary = true
+  self.liveness = liveness
+end
+
 ---@return boolean
 function Connection:is_open() return self.state == "open" end
+
+---@return integer  why the connection is no longer open
+function Connection:get_close_code() return self.close_code or codes.ABNORMAL end
 
 ---@return fun(text: string): string  makes the frames of a message for this client
 function Connection:get_format() return self.liveness and frames.text_in_parts or frames.text end
@@ -109,6 +124,27 @@ function Connection:send(text)
   self:send_frame(self:get_format()(text))
 end
 
+--- Does not wait. Nothing else bounds what its caller sends, so it closes the connection of a client that lags too far.
+---@param frame string
+---@return boolean  false if the connection has ended
+function Connection:push(frame)
+  if self.state ~= "open" then return false end
+  local account = assert(self.lease).account
+  local is_too_slow = self.output and (self.output:is_full(MAX_UNSENT) or not account:may_queue(#frame))
+  if is_too_slow then
+    self:close(codes.TOO_SLOW, "the client reads too slowly")
+    return false
+  end
+  local output = self:try_write(frame)
+  if output and account:may_queue(#frame) then
+    output:add(frame)
+  elseif output then -- no close frame can follow a part of a frame
+    self.close_code = codes.TOO_SLOW
+    self:abort()
+  end
+  return self.state == "open"
+end
+
 --- Waits while the client lags.
 ---@param frame string  a text frame
 ---@return boolean  false if the connection has ended
@@ -134,8 +170,17 @@ end
 function Connection:close(code, reason)
   if self.state ~= "open" then return end
   self.state = "closing"
+  self.close_code = code or codes.NO_CODE
   self:send_frame(frames.close(code, reason))
   self:resume()
+end
+
+--- Like `close`, but a slow client gets the whole timeout for the frames that wait.
+---@param code integer
+---@param reason? string
+function Connection:close_patiently(code, reason)
+  if self.state == "open" then self.closing_ms = self.timeout end
+  self:close(code, reason)
 end
 
 -- ---- reading -------------------------------------------------------------------------------------
@@ -162,6 +207,7 @@ end
 ---@private
 ---@return boolean  whether there may be more input
 function Connection:read()
+  if self.state ~= "open" then return false end -- it has closed during the wait for a turn
   local piece, opcode, is_final, missing, has_more = self.reader:read(self.socket.raw:getfd())
   if not piece then
     if opcode == "ended" then self:abort() end
@@ -169,16 +215,16 @@ function Connection:read()
     return false
   end
   self:on_progress()
-  local assembly = self.assembly or frames.assembly()
+  local assembly = self.assembly or frames.assembly(self.takes_binary)
   local bytes_before = assembly.bytes
   local kind, payload, reason = frames.add(assembly, self.max_bytes, piece, opcode, is_final, missing)
   if assembly.bytes // PROGRESS_BYTES > bytes_before // PROGRESS_BYTES then self.message_due = nil end
   self.stranger_bytes = self.stranger_bytes and self.stranger_bytes + #piece + PIECE_BYTES
   if kind == false then
     self:close(payload --[[@as integer]], reason)
-  elseif kind == frames.TEXT then
+  elseif kind == frames.TEXT or kind == frames.BINARY then
     self:release(assembly)
-    self.handler:on_message(payload --[[@as string]])
+    self.handler:on_message(payload --[[@as string]], kind == frames.BINARY)
   elseif (self.stranger_bytes or 0) > STRANGER_BYTES then
     self:close(codes.UNAUTHORIZED, "too much input before the token")
   else
@@ -215,11 +261,13 @@ end
 ---@private
 function Connection:serve()
   local _ <close> = self
+  self.handler:await_turn()
   while self.state == "open" do
     local is_full, has_input = self.output ~= nil and self.output:is_full(), false
     if not is_full then
       if self.lease then has_input = turns.run(self.lease.account, self.read, self) else has_input = self:read() end
     end
+    self.handler:await_turn()
     local ms = self:keep_time()
     if is_full then
       core.sleep(FULL_POLL_MS)
@@ -262,7 +310,7 @@ end
 ---@private
 function Connection:finish()
   self:stop_handler()
-  local deadline = core.now() + CLOSING_MS
+  local deadline = core.now() + (self.closing_ms or CLOSING_MS)
   while self.state == "closing" and self.output and core.now() < deadline do core.sleep(FULL_POLL_MS) end
   if self.state == "closing" and not self.output then self.socket:linger() end
 end

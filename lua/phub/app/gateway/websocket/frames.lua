@@ -1,7 +1,7 @@
 -- WebSocket frames (RFC 6455, 5): makes the server's, and joins the pieces of a client's, which wslay has parsed.
-local frames = { TEXT = 1, CLOSE = 8, PING = 9, PONG = 10 }
+local frames = { TEXT = 1, BINARY = 2, CLOSE = 8, PING = 9, PONG = 10 }
 
-local CONTINUATION, TEXT, BINARY, CLOSE, PONG = 0, frames.TEXT, 2, frames.CLOSE, frames.PONG
+local CONTINUATION, TEXT, BINARY, CLOSE, PONG = 0, frames.TEXT, frames.BINARY, frames.CLOSE, frames.PONG
 local FIN = 0x80
 local MAX_REASON = 123
 local PART_BYTES = 4096
@@ -9,8 +9,9 @@ local PIECE_BYTES = 64 -- the memory of a piece, without its text
 
 ---@enum phub.gateway.close_code
 frames.codes = {
-  GOING_AWAY = 1001, PROTOCOL_ERROR = 1002, UNSUPPORTED_DATA = 1003, INVALID_TEXT = 1007, TOO_LARGE = 1009,
-  INTERNAL_ERROR = 1011, TRY_AGAIN = 1013, UNAUTHORIZED = 4401, TOO_SLOW = 4408,
+  NORMAL = 1000, GOING_AWAY = 1001, PROTOCOL_ERROR = 1002, UNSUPPORTED_DATA = 1003, INVALID_TEXT = 1007,
+  TOO_LARGE = 1009, INTERNAL_ERROR = 1011, TRY_AGAIN = 1013, UNAUTHORIZED = 4401, TOO_SLOW = 4408,
+  NO_CODE = 1005, ABNORMAL = 1006, -- never sent
 }
 local codes = frames.codes
 
@@ -44,10 +45,19 @@ function frames.text_in_parts(text)
 end
 
 ---@param code? integer
----@param reason? string  ASCII
+---@param reason? string  UTF-8
 ---@return string
 function frames.close(code, reason)
-  return frames.new(CLOSE, code and (">I2"):pack(code) .. (reason or ""):sub(1, MAX_REASON) or "")
+  reason = reason or ""
+  if #reason > MAX_REASON then reason = reason:sub(1, utf8.offset(reason, 0, MAX_REASON + 1) - 1) end
+  return frames.new(CLOSE, code and (">I2"):pack(code) .. reason or "")
+end
+
+--- True if a close frame may have this code.
+---@param code integer
+---@return boolean
+function frames.is_close_code(code)
+  return code >= 1000 and code <= 1003 or code >= 1007 and code <= 1014 or code >= 3000 and code <= 4999
 end
 
 --- The code with which a client's close frame is answered.
@@ -56,20 +66,22 @@ end
 function frames.closing_code(payload)
   if payload == "" then return nil end
   local code = #payload >= 2 and (">I2"):unpack(payload) or 0
-  local is_valid = code >= 1000 and code <= 1003 or code >= 1007 and code <= 1014 or code >= 3000 and code <= 4999
-  if not is_valid then return codes.PROTOCOL_ERROR end
+  if not frames.is_close_code(code) then return codes.PROTOCOL_ERROR end
   return utf8.len(payload, 3) and code or codes.INVALID_TEXT
 end
 
 ---@class phub.gateway.assembly  what has arrived of a message, and of a control frame between its fragments
 ---@field [integer] string  the pieces of the message
 ---@field bytes integer  their sum
+---@field takes_binary? boolean
 ---@field has_message? boolean
+---@field is_binary? true
 ---@field is_inside_frame? boolean
 ---@field control? string
 
+---@param takes_binary? boolean
 ---@return phub.gateway.assembly
-function frames.assembly() return { bytes = 0 } end
+function frames.assembly(takes_binary) return { bytes = 0, takes_binary = takes_binary } end
 
 ---@param assembly phub.gateway.assembly
 ---@return integer
@@ -97,7 +109,10 @@ function frames.add(assembly, max_bytes, piece, opcode, is_final, missing)
   if begins_frame and (opcode == CONTINUATION) ~= (assembly.has_message == true) then
     return false, codes.PROTOCOL_ERROR, "fragments out of order"
   end
-  if opcode == BINARY then return false, codes.UNSUPPORTED_DATA, "text messages expected" end
+  if opcode == BINARY then
+    if not assembly.takes_binary then return false, codes.UNSUPPORTED_DATA, "text messages expected" end
+    assembly.is_binary = true
+  end
   if missing > max_bytes - assembly.bytes - #piece then
     return false, codes.TOO_LARGE, ("the message is larger than %d bytes"):format(max_bytes)
   end
@@ -105,6 +120,7 @@ function frames.add(assembly, max_bytes, piece, opcode, is_final, missing)
   if piece ~= "" then assembly[#assembly + 1] = piece end
   if missing > 0 or not is_final then return nil end
   local text = assembly[2] and table.concat(assembly) or assembly[1] or ""
+  if assembly.is_binary then return BINARY, text end
   if not utf8.len(text) then return false, codes.INVALID_TEXT, "the message is not UTF-8" end
   return TEXT, text
 end

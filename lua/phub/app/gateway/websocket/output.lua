@@ -108,9 +108,10 @@ function Output:add_and_wait(frame)
 end
 
 --- While this holds, the socket is not read, so that the client cannot ask for more.
+---@param max_bytes? integer
 ---@return boolean
-function Output:is_full()
-  if self.bytes >= FULL_BYTES then return true end
+function Output:is_full(max_bytes)
+  if self.bytes >= (max_bytes or FULL_BYTES) then return true end
   return self.bytes > 0 and self.lease ~= nil and not self.lease.account:is_within_budget "unsent_bytes"
 end
 

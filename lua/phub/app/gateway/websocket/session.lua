@@ -244,6 +244,8 @@ function Session:on_message(text)
   end
 end
 
+function Session.await_turn() end
+
 function Session:drain() self:get_calls():drain() end
 
 function Session:stop()
