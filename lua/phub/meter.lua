@@ -171,7 +171,7 @@ function meter.value(name, labels)
   local metric = by_name[name] or error(("meter.value: %s is not declared"):format(schema.show(name)), 2)
   local key, problem = series.key_of(metric, labels)
   if not key then error(("meter.value %q: %s"):format(name, problem), 2) end
-  -- A commit wakes the method's caller together with the process that adds the batch. Not all code can wait.
+  -- A method's caller may run before the process that adds its batch. Not all code can wait.
   if attempts.current then pcall(core.yield) end
   local found = metric.by_key[key] or { sum = 0, count = 0 }
   local sum = math.tointeger(found.sum) or found.sum

@@ -3,6 +3,7 @@ local actor = require "phub.actor"
 local checked = require "spec.app.support.checked"
 local deployed_task = require "spec.app.support.deployed_task"
 local gateway = require "spec.app.support.gateway"
+local os_process = require "spec.support.os_process"
 local seed = require "spec.support.seed"
 local simulate = require "spec.app.simulate.support"
 local testing = require "phub.testing"
@@ -107,6 +108,20 @@ describe("a method's measurements", function()
       assert(reply:await() == 2 and value() == 2)
       assert(actor "box" "a":add() == 3 and value() == 3)
     end)
+  end)
+
+  it("have counted when the main chunk gets its reply", function()
+    local p = os_process.lua [[
+      local actor, meter = require "phub.actor", require "phub.meter"
+      local counter, Box = meter.counter "n_total", actor("box", {})
+      function Box:fill() self.n = 1 counter:add(1) end
+      function Box:erase() counter:add(1) actor.delete { erase = true } end
+      actor.start { storage = false }
+      for n, method in ipairs { "fill", "erase", "fill", "erase" } do
+        assert(Box(1)[method](Box(1)))
+        assert(meter.value "n_total" == n, method)
+      end]]
+    assert.same({ code = 0 }, p:wait(gateway.MS), p.errors)
   end)
 
   it("keep the order of set and add, the buckets, and the limit on series", function()
