@@ -84,7 +84,7 @@ end
 local function identify(route, request, path, config)
   local client
   local reply = handler.serve(route, request, path, config, function(given)
-    local user, refusal = route.handler(given)
+    local user, refusal = route.handler(given) ---@type any, any
     if not user and errors.is(refusal) then error(refusal) end
     if not user then return refusal or { status = 403 } end
     if user == true then user = given.user else check_user(user) end
