@@ -5,6 +5,7 @@ max_comment_line_length = false -- a type annotation cannot be broken
 exclude_files = { "build" }
 
 files["spec"] = { std = "+busted" }
+files["examples/devices/devices_spec.lua"] = { std = "+busted" }
 files["examples/lobby/guess_spec.lua"] = { std = "+busted" }
 files["examples/shop/shop_spec.lua"] = { std = "+busted" }
 files[".luacheckrc"] = { std = "luacheckrc" }
