@@ -1,6 +1,5 @@
 -- The program's own metrics: doc/api/meter.md. A wrong declaration raises.
 require "phub.internal.lua_version"
-local attempts = require "phub.internal.attempts"
 local core = require "phub.core"
 local prometheus = require "phub.inspect.prometheus"
 local schema = require "phub.internal.schema"
@@ -171,14 +170,16 @@ function meter.value(name, labels)
   local metric = by_name[name] or error(("meter.value: %s is not declared"):format(schema.show(name)), 2)
   local key, problem = series.key_of(metric, labels)
   if not key then error(("meter.value %q: %s"):format(name, problem), 2) end
-  -- A method's caller may run before the process that adds its batch. Not all code can wait.
-  if attempts.current then pcall(core.yield) end
+  series.settle()
   local found = metric.by_key[key] or { sum = 0, count = 0 }
   local sum = math.tointeger(found.sum) or found.sum
   if metric.buckets then return sum, found.count end
   return sum
 end
 
-prometheus.add_section(function(lines) text.write(lines, metrics) end)
+prometheus.add_section(function(lines)
+  series.settle()
+  text.write(lines, metrics)
+end)
 
 return meter

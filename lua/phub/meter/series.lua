@@ -136,11 +136,17 @@ local function merge(metric, group)
   end
 end
 
--- A process that a durable server spawns begins when the server's saves are committed, or never.
+--- Adds the committed batches to the node's values. A commit cannot run Lua, so this precedes all that depends on
+--- them: a read, and a change of a gauge.
+function series.settle()
+  for batch in core.meter_take do
+    for metric, group in next, batch.groups do merge(metric, group) end
+  end
+end
+
 function Batch:__call()
-  return core.spawn(function()
-    for metric, group in next, self.groups do merge(metric, group) end
-  end)
+  series.settle() -- batches must not pile up on a node that nobody scrapes
+  return core.meter_hold(self)
 end
 
 local function group_in(attempt, metric)
@@ -182,9 +188,11 @@ end
 ---@return fun(self: any, value: number, labels?: phub.meter.labels)
 function series.measurer(metric, is_set)
   local index, least, buckets = metric.index, metric.least, metric.buckets
+  local is_gauge = metric.kind == "gauge"
   return function(_, value, labels)
     local found, is_valid, may_be_callback = find(index, labels, value, least)
     local attempt = may_be_callback and attempts.current and attempts.current()
+    if is_gauge and not attempt then series.settle() end
     if attempt or not (found and is_valid) then
       found = resolve(metric, attempt, found, is_valid, labels)
       if not found then return end

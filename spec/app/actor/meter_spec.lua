@@ -22,6 +22,7 @@ function Box:fail(how) count(how) error "rolled back" end
 function Box:remove(erase) count "remove" actor.delete { erase = erase } end
 function Box:kinds() level:add(9) level:set(2) level:add(1) sizes:observe(4) sizes:observe(40) counter:add(-1) end
 function Box:raise_level() level:add(10) end
+function Box:grow() self.n = self.n + 1 level:add(1) return true end
 function Box:tags(n) for i = 1, n do counter:add(1, { how = i }) end end
 function Box:pay()
   count "before"
@@ -107,6 +108,8 @@ describe("a method's measurements", function()
       assert(value() == 1)
       assert(reply:await() == 2 and value() == 2)
       assert(actor "box" "a":add() == 3 and value() == 3)
+      assert(actor "box" "a":add())
+      assert(require "phub.inspect.prometheus".text():find 'runs_total{how="add"} 4')
     end)
   end)
 
@@ -122,6 +125,47 @@ describe("a method's measurements", function()
         assert(meter.value "n_total" == n, method)
       end]]
     assert.same({ code = 0 }, p:wait(gateway.MS), p.errors)
+  end)
+
+  -- These callers go on before any process has had a turn.
+  it("precede what a coroutine or a start function does after the reply", function()
+    local p = os_process.lua [[
+      local phub, actor, meter = require "phub", require "phub.actor", require "phub.meter"
+      local gauge, Box = meter.gauge "level", actor("box", {})
+      function Box:set(n) self.n = n gauge:set(n) end
+      actor.start { storage = false }
+      local function measure()
+        assert(Box(1):set(1))
+        gauge:add(10)
+        local first = meter.value "level"
+        assert(Box(1):set(2))
+        print(first, meter.value "level")
+      end
+      local done = phub.future.new()
+      coroutine.wrap(function() measure() done:resolve(true) end)()
+      assert(done:await())
+      package.loaded.starter = { start = function()
+        measure()
+        return phub.process.spawn_link(phub.process.receive)
+      end }
+      assert(phub.start_link { hub_id = "h" })
+      assert(phub.start_child("h", { id = "a", start = { "starter", "start", {} } }, { awaitable = true }):await())]]
+    assert.same({ code = 0 }, p:wait(gateway.MS), p.errors)
+    assert.equal("11\t2\n11\t2\n", p.out)
+  end)
+
+  it("take bounded memory on a node that nobody scrapes", function()
+    local cluster <close> = start { delays = { sync = 1 } }
+    local growth = cluster[1]:run(function()
+      local function memory_after(calls)
+        for _ = 1, calls do assert(actor "box" "a":grow()) end
+        collectgarbage()
+        return collectgarbage "count"
+      end
+      local before = memory_after(100)
+      return memory_after(500) - before
+    end)
+    assert.is_true(growth < 100, growth .. " KB")
   end)
 
   it("keep the order of set and add, the buckets, and the limit on series", function()
