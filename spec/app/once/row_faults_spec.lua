@@ -2,7 +2,7 @@
 -- If a call has waited for a child's row, the time of that fault does not make the child's keys expire
 -- (doc/dev/uptime.md). PHUB_SPEC_SEEDS=n runs n histories, from the seed PHUB_SPEC_SEED.
 --
--- The histories leave out the two exceptions of doc/api/idempotency.md. Each has one fault, which is met after more than
+-- The histories leave out the two exceptions of doc/dev/uptime.md. Each has one fault, which is met after more than
 -- a period, and a node stops or joins only after the fault has been stored.
 local first_seed = require "spec.support.seed"
 local folders = require "spec.support.folders"

@@ -45,9 +45,7 @@ describe("phub simulate passes the program", function()
   local RULES = {
     ["Cart:add(product, count)"] = "calls = { ['cart.add'] = 'product: name, count: integer' }",
     ["Trip:book(out, back)"] = "calls = { ['trip.book'] = 'out: name, back: name' }",
-    ["Session:visit()"] = "calls = { ['session.visit'] = '' }",
-    ["Room:older(below)"] = "calls = { ['room.say'] = 'text: string', ['room.older'] = 'below: integer?' }",
-    ["Order:pay(amount)"] = "calls = { ['order.pay'] = 'amount: integer' }, " .. BANK,
+    ["User:export()"] = "calls = { ['user.export'] = '' }, " .. BANK,
     ["Order:pay(amount, card)"] = "calls = { ['order.pay'] = 'amount: integer, card: string' }, " .. BANK,
     ["Desk:ask(question)"] = "calls = { ['desk.ask'] = 'question: string' }, " .. BANK,
     ["Customer:register(email)"] =
