@@ -56,6 +56,7 @@ end
 ---@return string? problem
 function places.assign(given, hubs)
   local by_hub = {} ---@type table<string, string|false>  false: it is skipped
+  local is_directory_taken = {}
   for _, word in ipairs(given.storage or {}) do
     local hub, text = split(word, hubs)
     local unknown = not hub and places.name_in(word)
@@ -70,6 +71,8 @@ function places.assign(given, hubs)
     if by_hub[key] ~= nil then return nil, "--storage is given twice for one hub" end
     local is_skipped = hub and text == DONE
     by_hub[key] = not is_skipped and place
+    if is_directory_taken[place] then return nil, "--storage: each hub needs a directory of its own" end
+    is_directory_taken[place] = not is_skipped and not storage.is_url(place)
   end
   if not hubs[1] then return { { storage = by_hub[""] } } end
   local list = {}
