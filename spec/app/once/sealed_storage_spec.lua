@@ -175,7 +175,10 @@ describe("sealed keys", function()
       postgres:sql("insert into phub.old_batch select id, phub.last_batch(s), now(), '53 s' from phub.session s", name)
       postgres:sql(("alter database %s set statement_timeout = '5 s'"):format(name))
       postgres:sql("alter table phub.record add constraint refuse check (false)", name)
-      if target == "a running node" then serve(url) end
+      if target == "a running node" then
+        postgres:sql("delete from phub.hub where name = 'actors'", name) -- the mark of the failed restore
+        serve(url)
+      end
       -- The session is closed in a transaction of its own, so that its hub need not wait for the restore.
       assert.equal(1, (restore()))
       assert.equal("0", postgres:sql("select count(*) from phub.old_sessions", name))
