@@ -183,7 +183,8 @@ describe("a real node", function()
     local function at_home(text)
       return (text:gsub("%S+", {
         ["monday.phub"] = file, ["new@10.0.1.1"] = new.name, ["/var/lib/auction"] = folder,
-        ["postgresql://app@db.internal/auction"] = url,
+        ["postgresql://app@db.internal/auction"] = url, ["all.phub"] = "spec/app/samples/backup-3/coins.phub",
+        ["actors=/data/actors"] = "actors=" .. folder .. "-actors", ["grid=/data/grid"] = "grid=" .. folder .. "-grid",
       }))
     end
     local function form(text)
