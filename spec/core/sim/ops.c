@@ -36,6 +36,13 @@ bool sim_displaces(const sim *s, const sim_num *a, const sim_num *b) {
   return c ? c > 0 : a->incarnation > b->incarnation;
 }
 
+/* Both starts may have saved, in two clusters or under two rosters, and a node has reported that.
+ * The start whose state stays ends the other one, whichever number it has. */
+bool sim_may_supersede(const sim *s, const sim_num *a, const sim_num *b) {
+  bool is_reported = s->dropped[a->id] || s->majority_lost;
+  return s->weather & SIM_DURABLE && is_reported && a->ran && !follows(b, a);
+}
+
 static bool is_number(const ph_hub *h, ph_number num, const sim_num *x) {
   const ph_nodeent *e = h->sys->nodes[num.node];
   return num.counter == x->counter && e->incarnation == x->incarnation &&
@@ -150,7 +157,7 @@ void sim_revived(sim *s, const hs_node *n, int id) {
 /* another start of the same id, in another view, may have ended it */
 static bool displaced(const sim *s, const sim_num *x) {
   for (const sim_num *y = s->nums[x->id]; y; y = y->next)
-    if (y != x && sim_displaces(s, y, x)) return true;
+    if (y != x && (sim_displaces(s, y, x) || sim_may_supersede(s, y, x))) return true;
   return false;
 }
 

@@ -450,6 +450,7 @@ bool sim_enough(const sim *s, const sim_act *a, int holders);
 bool sim_is(const sim *s, int id, char kind); /* Has a start of this child that kind (HS_KIND)? */
 bool sim_holds(ph_hub *h, const sim_num *x, bool ended); /* as live, or as ended */
 bool sim_displaces(const sim *s, const sim_num *a, const sim_num *b);
+bool sim_may_supersede(const sim *s, const sim_num *a, const sim_num *b);
 bool sim_must_be_known(const sim *s, int id, uint64_t at); /* to all in view, since that time */
 void sim_op_done(sim *s, hs_op *o);
 bool sim_roomy(const sim *s);                       /* as many may start at once as there are */
