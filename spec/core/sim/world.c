@@ -535,6 +535,11 @@ static void on_log(void *ctx, hs_node *n, int level, const char *line) {
   if (s->trace) sim_say(s, n->host, "| %s", line);
   if (level == PH_LOG_ERROR && strstr(line, "most members are gone for good"))
     s->majority_lost = true;
+  if (level == PH_LOG_ERROR && strstr(line, "had gone on without this node"))
+    for (int id = 0; id < SIM_IDS; id++) { /* the writes under the roster that gives way */
+      s->dropped[id] = true;
+      s->told[id].count = 0;
+    }
   /* Simulated nodes keep their lost peers, so only one side of a partition switches to a roster. */
   if (level == PH_LOG_ERROR && strstr(line, "each took itself for the majority"))
     sim_fail(s, "node %d logs: %s", n->host, line);

@@ -48,6 +48,31 @@ static void the_last_member_goes_on_after_graceful_leaves(void **state) {
   sc_free(s);
 }
 
+/* Node 0 misses the leaves, and takes their new runs for the loss of a majority. Node 4 has joined
+ * the later rosters, so the writes on the side of node 0 give way. */
+static void writes_under_a_roster_that_gives_way_are_reported(void **state) {
+  (void)state;
+  sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
+  sc_partition(s, "0123|4");
+  sc_await_view(s, "0123");
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 1);
+  sc_partition(s, "0|1234");
+  sc_await_view(s, "1234");
+  sc_count_to(s, 4, 1, 2);
+  sc_leave(s, "123");
+  sc_partition(s, "0123|4");
+  sc_restart(s, "123");
+  hs_ms(s->w, 2 * MINUTE_MS);
+  sc_count_to(s, 0, 1, 5);
+  int reports = s->majority_lost;
+  sc_heal(s);
+  sc_await_view(s, "01234");
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 2);
+  assert_int_equal(s->majority_lost - reports, 4);
+  sc_free(s);
+}
+
 /* Node 2 learns that the start has ended, but not why: the others have forgotten the cause. */
 static void a_stop_that_has_missed_the_end_of_its_child_does_not_succeed(void **state) {
   (void)state;
@@ -224,6 +249,7 @@ int main(void) {
       cmocka_unit_test(a_minority_commits_nothing),
       cmocka_unit_test(one_of_two_waits_until_the_crashed_one_is_forgotten),
       cmocka_unit_test(the_last_member_goes_on_after_graceful_leaves),
+      cmocka_unit_test(writes_under_a_roster_that_gives_way_are_reported),
       cmocka_unit_test(a_stop_that_has_missed_the_end_of_its_child_does_not_succeed),
       cmocka_unit_test(a_member_that_returns_as_an_observer_is_not_awaited),
       cmocka_unit_test(a_minority_runs_and_denies_plain_children),
