@@ -141,12 +141,15 @@ void sim_num_free(sim *s, sim_num *x) {
  * because its tombstone is gone. It needs a new start if some node remembers the end of the old
  * one. Without that report the new start stays unknown here, and fails the history.
  * The same happens to a child that was stopped by a node which has missed the switch to a roster.
- */
+ * A start whose function has failed on one node may have run and saved on another before its
+ * requester withdraws it. That state is kept too. */
 void sim_revived(sim *s, const hs_node *n, int id) {
-  if (!(s->majority_lost || sim_mixes_releases(s)) || id >= SIM_IDS) return;
+  if (id >= SIM_IDS) return;
   const ph_reg *reg = row_of(n->hub, id)->reg;
   const sim_num *old = sim_num_of(s, n, id, reg->writer->handle->num);
   if (!old) return;
+  bool has_failed_elsewhere = old->kind == 'm' && old->fate == SIM_ERROR && old->ran;
+  if (!(s->majority_lost || sim_mixes_releases(s) || has_failed_elsewhere)) return;
   sim_num *x = num_new(s, id, n->host, n->hub->requests.next_start - 1, old->kind);
   x->fate = SIM_DONE;
   x->done_at = sim_now(s);
