@@ -40,6 +40,14 @@ describe("a socket of gateway.socket", function()
     assert.same({ pong = "" }, lasting:write(websocket.frame(websocket.PING, "")):next())
   end)
 
+  it("answers at a stop the message that waits behind `info`, although both together outlast the timeout", function()
+    local node = protocol.node "timeout = 8000"
+    local client = open(node, "queued")
+    assert.equal("sleeping", (client:send("tell sleep 5000", "sleep 5000"):receive()))
+    node.process:signal "term"
+    for _, expected in ipairs { "done", "sleeping", "done", 1001 } do assert.equal(expected, (client:receive())) end
+  end)
+
   it("pings by client_timeout, sends nothing else, and drops a client that is silent", function()
     local node = protocol.node "client_timeout = 900, client_heartbeat = 100"
     local silent = assert(websocket.connect(node, nil, "/bare"))

@@ -52,6 +52,12 @@ function COMMANDS.wait(ws, text)
   gate(text:match "%S+"):await()
   ws:send "done"
 end
+function COMMANDS.sleep(ws, ms)
+  process.sleep(50) -- during `info`, the reader takes the client's next message
+  ws:send "sleeping"
+  process.sleep(tonumber(ms))
+  ws:send "done"
+end
 function COMMANDS.receive(ws) ws:send(outcome(process.receive(0))) end
 function COMMANDS.tell(ws, text) process.send(ws.pid, { command = text }) end
 function COMMANDS.post(ws, text) process.spawn(process.send, ws.pid, { command = text }) end

@@ -292,7 +292,8 @@ end
 ---@param grace number  ms for which idle connections may still begin a request
 function admission.stop(server, config, grace)
   local budgets = config.budgets
-  local deadline = now() + grace + config.timeout
+  local idle_until = now() + grace
+  local deadline = idle_until + config.timeout
   -- A socket may have to finish a callback, answer a message that it has read, and run `closed`.
   if budgets.sockets > 0 then deadline = deadline + 2 * config.timeout end
   budgets.is_stopping = true
@@ -302,8 +303,9 @@ function admission.stop(server, config, grace)
       core.sleep(STOP_POLL_MS)
     end
   end)
-  server:stop(grace)
-  await_sockets(budgets, deadline)
+  server:drain()
+  await_sockets(budgets, deadline) -- before `stop`, which cuts all connections after one timeout
+  server:stop(math.max(idle_until - now(), 0))
   one_way.await(config, deadline)
   budgets.is_stopping = false
   end_needless_waits(budgets)
