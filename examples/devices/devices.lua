@@ -1,7 +1,7 @@
 -- A backend for chargers: each has a socket, a child in the hub "devices", and an account that is an actor.
 -- README.md shows how to run it.
 --
---   DEVICES_STORAGE=data/devices phub serve examples/devices/devices.lua --storage data/actors
+--   DEVICES_NODES=1 DEVICES_STORAGE=data/devices phub serve examples/devices/devices.lua --storage data/actors
 local charger = require "charger"
 local phub = require "phub"
 local log, meter = require "phub.log", require "phub.meter"
@@ -61,5 +61,7 @@ gateway.socket("/chargers/{name}", {
   closed = function() connected:add(-1) end,
 })
 
-charger.start_hub(os.getenv "DEVICES_STORAGE" or error "set DEVICES_STORAGE to a directory of this node",
-  tonumber(os.getenv "DEVICES_NODES" or 1) --[[@as integer]])
+-- The size has no default: with 1, a node that is cut off from its cluster would serve the chargers on its own.
+local nodes = assert(tonumber(os.getenv "DEVICES_NODES" or "", 10), "set DEVICES_NODES to the number of nodes")
+local storage = assert(os.getenv "DEVICES_STORAGE", "set DEVICES_STORAGE to a directory of this node")
+charger.start_hub(storage, nodes)

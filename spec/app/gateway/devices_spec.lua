@@ -11,7 +11,7 @@ assert(loadfile("examples/devices/devices_spec.lua", "t", _ENV))() -- `make test
 local function serve(folder)
   return gateway.serve("examples/devices/devices.lua", {
     secret = gateway.SECRET, storage = folder .. "/actors",
-    within = { "env", "DEVICES_STORAGE=" .. folder .. "/devices" },
+    within = { "env", "DEVICES_NODES=1", "DEVICES_STORAGE=" .. folder .. "/devices" },
     args = { "--timeout", "60000", "--client-timeout", "600000" },
   }):await_ready()
 end
@@ -50,6 +50,14 @@ end
 
 describe("examples/devices", function()
   after_each(gateway.finish)
+
+  it("does not guess the size of its cluster", function()
+    local command = gateway.phub(
+      { "serve", "examples/devices/devices.lua", "--http", "127.0.0.1:0", "--storage", folders.new() },
+      { env = { DEVICES_NODES = false, DEVICES_STORAGE = folders.new(), PHUB_GATEWAY_SECRET = gateway.SECRET } })
+    command:expect_error("set DEVICES_NODES", gateway.MS)
+    assert.same({ code = 1 }, command:wait(gateway.MS))
+  end)
 
   it("admits only a charger with its own token, and only readings", function()
     local node = serve(folders.new())
