@@ -6,6 +6,7 @@ local gateway = require "spec.app.support.gateway"
 local nginx = require "spec.app.support.nginx"
 local os_process = require "spec.support.os_process"
 local protocol = require "spec.app.support.protocol"
+local websocket = require "spec.app.support.websocket"
 
 -- Sends the messages, and returns what happens until the socket closes.
 local CONVERSATION = [[
@@ -38,9 +39,23 @@ describe("gateway.socket", function()
     assert.equal(4001, protocol.ending(node, "python_polite").code)
   end)
 
-  it("works behind nginx with the manual's location", function()
-    local location = folders.read "doc/api/sockets.md":match "```nginx\n(.-)```":gsub("/devices/", "/picky/")
-    check_with_python(nginx({ node, node, node }, location))
+  it("works behind the manual's nginx, also under a prefix and with an Origin", function()
+    local location = folders.read "doc/operations/proxies.md":match "```nginx\n(location /api/.-)```"
+    local proxy = nginx({ node, node, node }, location)
+    check_with_python(proxy)
+    assert.equal(200, (proxy:get("/page", { Upgrade = "h2c", Connection = "Upgrade" })))
+    for _, path in ipairs { "/bare", "/api/bare" } do
+      for origin, status in pairs { ["http://site.example:81"] = 101, ["http://site.example"] = 403 } do
+        assert.equal(status, (select(2, websocket.connect(proxy, { Host = "site.example:81", Origin = origin }, path))))
+      end
+    end
+  end)
+
+  it("stays closed behind that nginx without a secret, although a client claims to be local", function()
+    local trusting = gateway.run { app = "spec/app/support/protocol_app.lua" }
+    local headers = { Host = "localhost" }
+    assert.equal(101, (select(2, websocket.connect(trusting, headers, "/bare"))))
+    assert.equal(403, (select(2, websocket.connect(nginx { trusting, trusting, trusting }, headers, "/bare"))))
   end)
 
   it("works with Chromium, but not for a page of another origin", function()
