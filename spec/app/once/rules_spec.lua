@@ -368,7 +368,9 @@ describe("exactly_once", function()
     c:sleep(500)
     assert.same({}, c:state "witness".log)
     fail_over(c)
-    assert.equal(5, #c:state "witness".log)
+    local log = c:state "witness".log
+    assert.same({ "topic_missed", "news", 1 }, table.remove(log, 1)) -- at the loss of the node
+    assert.equal(5, #log)
   end)
 
   for name, cycle in pairs { ["a call back"] = { "a" }, two = { "a", "b" }, three = { "a", "b", "c" } } do
