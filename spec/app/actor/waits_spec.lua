@@ -34,6 +34,7 @@ local function declare()
 
   function Doc:decision()
     _G.reads = (_G.reads or 0) + 1
+    if _G.read_times then table.insert(_G.read_times, core.now()) end
     return self.value
   end
   function Doc.vote_of(_, who) return actor.rows "votes":get(who) end
@@ -87,6 +88,7 @@ local function start(nodes, options)
       return {}
     end,
     setup = function()
+      if tonumber(phub.node.self():match "%d+") > (nodes or 1) then return end -- added later, without actors
       declare()
       actor.start { storage = folder .. "/" .. phub.node.self(), cluster_size = nodes }
     end }
@@ -285,6 +287,22 @@ describe("actor.wait", function()
       scene.cluster:heal()
       assert.equal("yes", scene:after(MINUTE))
     end
+  end)
+
+  it("spreads the reads after the loss of a node", function()
+    local WAITS = 60
+    local scene <close> = start()
+    scene.cluster[1]:run(function()
+      for i = 1, WAITS do assert(actor "doc"("d" .. i):begin("review", DAY, "decision")) end
+    end)
+    local bystander = scene.cluster:add()
+    scene:after(SECOND)
+    scene.cluster[1]:run(function() _G.read_times = {} end)
+    bystander:kill()
+    scene:after(MINUTE)
+    local times = scene.cluster[1]:run(function() return _G.read_times end)
+    assert.is_true(#times >= WAITS)
+    assert.is_true(times[WAITS * 3 // 4] - times[1] >= 2, "most reads come at once")
   end)
 
   it("gets a signal whose notice has failed for lack of memory", function()

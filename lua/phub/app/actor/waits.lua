@@ -27,6 +27,7 @@ local ONLY_IN_TASKS = "actor.wait works only in a task: no other method could ch
 
 local watchers = {} ---@type table<phub.pid, true>
 local monitor ---@type phub.ref?
+local last_turn = -math.huge ---@type number
 
 -- ---- The process that watches
 
@@ -37,6 +38,13 @@ local function report_gaps()
     core.send(pid, GAP)
     if i % GAPS_PER_MS == 0 then core.sleep(1) end
   end
+end
+
+-- The loss of a node gives all watchers `topic_missed` at once, so they take turns.
+---@return number  when to read
+local function take_turn()
+  last_turn = math.max(last_turn + 1 / GAPS_PER_MS, core.now())
+  return last_turn
 end
 
 local Registration = { __close = function(self) watchers[self.pid] = nil end }
@@ -56,9 +64,11 @@ local function await_news(ms)
   while true do
     local message = core.receive(math.max(deadline - core.now(), 0))
     if not message then break end
-    has_gap = has_gap or message == GAP or message[1] == "topic_missed"
+    local is_missed = message[1] == "topic_missed"
     local is_event = type(message[3]) == "table" and message[3].events
-    if not is_event then deadline = 0 end
+    if is_missed and not has_gap then deadline = math.min(deadline, take_turn()) end
+    if not (is_missed or is_event) then deadline = 0 end
+    has_gap = has_gap or is_missed or message == GAP
   end
   if has_gap then barrier.await(0) end
 end
