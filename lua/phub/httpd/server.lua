@@ -2,7 +2,6 @@
 -- The gateway and the console use it. phub's own code is not preempted, so its processes share tables freely.
 local Capacity = require "phub.httpd.capacity"
 local core = require "phub.core"
-local reclaim = require "phub.httpd.reclaim"
 local Socket = require "phub.httpd.socket"
 
 local MIN_ACCEPTS, MAX_ACCEPTS = 32, 1024 -- connections in one turn
@@ -153,7 +152,6 @@ function Server:answer(handle)
   end
   pending.handle = nil
   self:schedule_turn()
-  reclaim.note(#reply.body)
   self.count(request.type_label, request.method_label, reply.status, core.now() - began)
   if raw then return self:adopt(raw), reply end
 end

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
-#include <mimalloc.h>
 #include <netdb.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -131,14 +130,6 @@ static int is_terminal(lua_State *L) {
   return 1;
 }
 
-/* trim_memory() gives free memory back to the system */
-static int trim_memory(lua_State *L) {
-  (void)L;
-  mi_collect(true);
-  ph_env_trim();
-  return 0;
-}
-
 /* cpu_time() -> ms that all threads have run; nothing on a simulated node */
 static int cpu_time(lua_State *L) {
   struct timespec t;
@@ -222,7 +213,6 @@ const luaL_Reg lph_system_functions[] = {{"is_port_taken", is_port_taken},
                                          {"open_file", open_file},
                                          {"raise_files_limit", raise_files_limit},
                                          {"open_files_limit", open_files_limit},
-                                         {"trim_memory", trim_memory},
                                          {"is_terminal", is_terminal},
                                          {"cpu_time", cpu_time},
                                          {"turn_time", turn_time},

@@ -13,7 +13,6 @@ local metrics = require "phub.app.gateway.base.metrics"
 local once = require "phub.app.once"
 local one_way = require "phub.app.gateway.limits.one_way"
 local overload = require "phub.app.gateway.limits.overload"
-local reclaim = require "phub.httpd.reclaim"
 local registry = require "phub.app.actor.base.registry"
 local Slots = require "phub.app.gateway.limits.slots"
 local stored_keys = require "phub.app.gateway.limits.stored_keys"
@@ -97,7 +96,6 @@ end
 
 ---@param lease phub.gateway.lease  of the socket
 function admission.end_message(lease)
-  reclaim.note(lease.call_bytes)
   lease:add("call_bytes", -lease.call_bytes)
 end
 

@@ -10,7 +10,6 @@
 local core = require "phub.app.core"
 local failure = require "phub.app.gateway.base.failure"
 local metrics = require "phub.app.gateway.base.metrics"
-local reclaim = require "phub.httpd.reclaim"
 local schema = require "phub.internal.schema"
 
 ---@class phub.gateway.budget_options  for each user
@@ -83,7 +82,6 @@ for name in pairs(DEFAULTS) do Budgets.RULES[name] = schema.integer(1, 1 << 50) 
 local FURTHER_RESOURCES = { "key_bytes", "streams", "watches", "unsent_bytes" }
 local MAX_CALL_BYTES, MAX_WATCHED = 256 << 20, 100000
 local MAX_UNSENT_BYTES = 128 << 20 -- for senders that cannot wait
-local WATCH_BYTES = 4096
 local TURN_SLOTS = 1024 -- accounts are hashed to them. A collision costs a user at most one short pause
 local BACKENDS = {}
 local SEED = core.once_random()
@@ -271,7 +269,6 @@ function Lease:close()
     if not account.is_backend then decrement(account.unanswered, id) end
   end
   if self.holds_more then
-    bytes = bytes + self.key_bytes + self.watches * WATCH_BYTES
     for i = 1, #FURTHER_RESOURCES do
       local resource = FURTHER_RESOURCES[i]
       if self[resource] ~= 0 then self:add(resource, -self[resource]) end
@@ -279,7 +276,6 @@ function Lease:close()
   end
   account.leases = account.leases - 1
   if account.leases == 0 and not account.is_backend then end_account(account) end
-  if bytes >= reclaim.MIN_ITEM then reclaim.note(bytes) end
 end
 Lease.__close = Lease.close
 

@@ -8,7 +8,6 @@ local grants = require "phub.app.gateway.live.grants"
 local metrics = require "phub.app.gateway.base.metrics"
 local new_pool = require "phub.app.gateway.live.pool"
 local ReaderWatch = require "phub.app.gateway.live.watched_reader"
-local reclaim = require "phub.httpd.reclaim"
 local registry = require "phub.app.actor.base.registry"
 local snapshots = require "phub.app.gateway.live.snapshots"
 local turns = require "phub.app.gateway.limits.turns"
@@ -89,7 +88,6 @@ function Watcher:write_large(text)
   self.lease:add("unsent_bytes", #text)
   local is_written = self:write(text)
   if self.state ~= "closed" then self.lease:add("unsent_bytes", -#text) end
-  reclaim.note(#text)
   return is_written
 end
 

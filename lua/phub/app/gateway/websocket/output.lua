@@ -2,7 +2,6 @@
 -- client here: a process of the queue writes the frames, and both exist only while the client lags.
 local core = require "phub.core"
 local future = require "phub.future"
-local reclaim = require "phub.httpd.reclaim"
 
 local FRAME_BYTES = 64      -- the memory of a queued frame, without its text
 local FULL_BYTES = 64 << 10
@@ -64,7 +63,6 @@ function Output:run(sent)
       waiter:resolve(true)
     else
       self:count(-#frame - FRAME_BYTES)
-      reclaim.note(#frame)
     end
   end
 end
