@@ -184,13 +184,16 @@ static int decode(lua_State *L) {
   lua_Integer most = luaL_optinteger(L, 4, default_max_values(ctx, n));
   const char *nul = memchr(text, 0, n);
   if (nul) return refuse_nul(L, text + skipped, nul);
-  if (n > (size_t)most && lph_json_count_values(text, n) > (size_t)most)
-    return fail(L, "too_large", lua_pushfstring(L, "the JSON text has more than %I values", most));
   char path[LPH_PATH];
-  lph_json_reading how = {
-      .max_depth = (int)depth, .allows_null = lua_toboolean(L, 3), .path = path};
+  lph_json_reading how = {.max_values = (size_t)most,
+                          .max_depth = (int)depth,
+                          .allows_null = lua_toboolean(L, 3),
+                          .path = path};
   if (!lph_json_read(ctx, L, text + skipped, n - skipped, &how)) {
     lua_settop(L, 1);
+    if (n > (size_t)most && lph_json_count_values(text, n) > (size_t)most)
+      return fail(L, "too_large",
+                  lua_pushfstring(L, "the JSON text has more than %I values", most));
     return refuse(L, text + skipped, n - skipped, &how);
   }
   remember_nulls(ctx, L);

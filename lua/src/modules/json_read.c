@@ -37,6 +37,7 @@ typedef struct reader {
   lua_State *L;
   lph_json_reading *how;
   int blocks, nulls; /* stack indices of two lists, which are nil while they are empty */
+  size_t values;
   bool is_complete;
   int depth;
   level levels[LPH_JSON_MAX_DEPTH];
@@ -161,12 +162,14 @@ static void prepend_step(const reader *r, const level *v) {
 
 /* Counts the value or name on the top of the stack. */
 static int add_item(reader *r) {
-  if (r->depth == 0) {
-    r->is_complete = true;
-    return 1;
-  }
   level *v = &r->levels[r->depth - 1];
   return ++v->waiting < BATCH || store_items(r->L, v);
+}
+
+static int add_value(reader *r) {
+  if (r->values++ == r->how->max_values) return 0;
+  r->is_complete = r->depth == 0;
+  return r->is_complete || add_item(r);
 }
 
 static int on_null(void *self) {
@@ -174,7 +177,7 @@ static int on_null(void *self) {
   bool is_member = r->depth > 0 && r->levels[r->depth - 1].is_object;
   if (is_member || r->how->allows_null) {
     lua_pushlightuserdata(r->L, NULL);
-    return add_item(r);
+    return add_value(r);
   }
   r->how->problem = "null is allowed only as the value of a name in an object";
   for (int i = r->depth - 1; i >= 0; i--) prepend_step(r, &r->levels[i]);
@@ -184,7 +187,7 @@ static int on_null(void *self) {
 static int on_boolean(void *self, int value) {
   reader *r = self;
   lua_pushboolean(r->L, value);
-  return add_item(r);
+  return add_value(r);
 }
 
 /* yajl's own conversions depend on the locale, and refuse the smallest integer. */
@@ -202,17 +205,20 @@ static int on_number(void *self, const char *text, size_t n) {
     if (isinf(real)) return 0;
     lua_pushnumber(r->L, real);
   }
-  return add_item(r);
+  return add_value(r);
 }
 
 static int on_string(void *self, const unsigned char *text, size_t n) {
   reader *r = self;
   lua_pushlstring(r->L, (const char *)text, n);
-  return add_item(r);
+  return add_value(r);
 }
 
 static int on_name(void *self, const unsigned char *text, size_t n) {
-  return !memchr(text, 0, n) && on_string(self, text, n);
+  reader *r = self;
+  if (memchr(text, 0, n)) return 0;
+  lua_pushlstring(r->L, (const char *)text, n);
+  return add_item(r);
 }
 
 static int open_level(reader *r, bool is_object) {
@@ -245,7 +251,7 @@ static int on_end(void *self) {
     lua_setmetatable(r->L, v->base + TABLE);
   }
   lua_settop(r->L, v->base + TABLE);
-  return add_item(r);
+  return add_value(r);
 }
 
 /* ---- Where yajl is more lenient than JSON */
@@ -258,11 +264,18 @@ static char surrogate_at(const char *at) {
   return digit < 0xC ? 'H' : 'L';
 }
 
+/* Searches for the u, because the texts that take longest are full of backslashes. */
+static bool may_have_code_point(const char *text) {
+  for (const char *at = strchr(text, '\\'); at && (at = strchr(at, 'u')); at++)
+    if (at[-1] == '\\') return true;
+  return false;
+}
+
 /* yajl must not see one: it skips the byte after a lone high surrogate, which may begin an escape,
  * and then misreads the rest of the string. */
 static bool has_lone_surrogate(const char *text) {
   enum { ESCAPE = sizeof "\\uXXXX" - 1 };
-  if (!strstr(text, "\\u")) return false;
+  if (!may_have_code_point(text)) return false;
   for (const char *at = text; (at = strchr(at, '\\')) && at[1]; at += 2) {
     char half = surrogate_at(at);
     if (!half) continue;
@@ -272,10 +285,19 @@ static bool has_lone_surrogate(const char *text) {
   return false;
 }
 
+static bool is_utf8(const char *text, size_t n) {
+  size_t ascii = 0; /* GLib takes a byte at a time */
+  for (uint64_t word; ascii + sizeof word <= n; ascii += sizeof word) {
+    memcpy(&word, text + ascii, sizeof word);
+    if (word & 0x8080808080808080u) break;
+  }
+  return g_utf8_validate_len(text + ascii, n - ascii, NULL);
+}
+
 /* yajl takes \v and \f for white space, and would accept overlong UTF-8 and half of a character. */
 static bool is_strict(const char *text, size_t n) {
   if (memchr(text, '\v', n) || memchr(text, '\f', n)) return false;
-  return g_utf8_validate_len(text, n, NULL) && !has_lone_surrogate(text);
+  return is_utf8(text, n) && !has_lone_surrogate(text);
 }
 
 bool lph_json_read(lph_ctx *ctx, lua_State *L, const char *text, size_t n, lph_json_reading *how) {
@@ -295,6 +317,7 @@ bool lph_json_read(lph_ctx *ctx, lua_State *L, const char *text, size_t n, lph_j
   r.blocks = lua_gettop(L) + 1;
   r.nulls = r.blocks + 1;
   r.is_complete = false;
+  r.values = 0;
   r.depth = 0;
   r.arena_used = 0;
   how->problem = "the text is not JSON";

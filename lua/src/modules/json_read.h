@@ -10,8 +10,9 @@ enum { LPH_JSON_MAX_DEPTH = 1000 };
 typedef struct lph_json_reading {
   int max_depth;    /* at most LPH_JSON_MAX_DEPTH */
   bool allows_null; /* in an array and at the top */
+  size_t max_values;
   /* After a failure: */
-  const char *problem; /* specific only if a value breaks one of the two rules above */
+  const char *problem; /* specific only if a value is too deep, or a null */
   char *path;          /* LPH_PATH bytes of the caller's: where that value is, or "" */
 } lph_json_reading;
 
