@@ -1,4 +1,5 @@
-/* Parses the head of a request, where Lua's patterns would take a hundred instructions a byte. */
+/* Parses the head of a request and forms, where Lua's patterns would take a hundred instructions a
+ * byte. */
 #include <string.h>
 #include <strings.h>
 
@@ -28,6 +29,32 @@ static int split_target(lua_State *L) {
   return 3;
 }
 
+static void push_with_spaces(lua_State *L, const char *text, const char *end) {
+  luaL_Buffer b;
+  size_t size = (size_t)(end - text);
+  char *out = luaL_buffinitsize(L, &b, size);
+  for (size_t i = 0; i < size; i++) out[i] = text[i] == '+' ? ' ' : text[i];
+  luaL_pushresultsize(&b, size);
+}
+
+/* next_field(query, offset) -> the offset behind the next field, its name and its value, which
+ * still have their % escapes; nothing at the end. An iterator for `for`. */
+static int next_field(lua_State *L) {
+  size_t size;
+  const char *query = luaL_checklstring(L, 1, &size), *end = query + size;
+  lua_Unsigned offset = (lua_Unsigned)luaL_checkinteger(L, 2);
+  luaL_argcheck(L, offset <= size, 2, "out of range");
+  const char *name = query + offset + strspn(query + offset, "&");
+  if (name == end) return 0;
+  const char *ampersand = memchr(name, '&', (size_t)(end - name));
+  if (ampersand) end = ampersand;
+  const char *equals = memchr(name, '=', (size_t)(end - name));
+  lua_pushinteger(L, end - query);
+  push_with_spaces(L, name, equals ? equals : end);
+  push_with_spaces(L, equals ? equals + 1 : end, end);
+  return 3;
+}
+
 /* bearer_token(authorization) -> what follows the scheme Bearer; nothing for another scheme */
 static int bearer_token(lua_State *L) {
   static const char scheme[] = "bearer ";
@@ -39,5 +66,7 @@ static int bearer_token(lua_State *L) {
   return 1;
 }
 
-const luaL_Reg lph_target_functions[] = {
-    {"split_target", split_target}, {"bearer_token", bearer_token}, {NULL, NULL}};
+const luaL_Reg lph_target_functions[] = {{"split_target", split_target},
+                                         {"next_field", next_field},
+                                         {"bearer_token", bearer_token},
+                                         {NULL, NULL}};

@@ -37,8 +37,7 @@ function input.query(text, decode)
   local query = {}
   if text == "" then return query end
   decode = decode or unescape
-  for pair in text:gsub("%+", " "):gmatch "[^&]+" do
-    local escaped_name, escaped_value = pair:match "^([^=]*)=?(.*)$"
+  for _, escaped_name, escaped_value in core.next_field, text, 0 do
     local name, value = decode(escaped_name), decode(escaped_value)
     if not (name and value) then return nil end
     query[name] = query[name] or {}
