@@ -45,6 +45,41 @@ describe("phub.socket does as luasocket:", function()
     for _, object in ipairs { server, client, accepted } do object:close() end
   end))
 
+  it("select follows long lists that change from call to call", inside(function()
+    require "spec.support.seed_random"()
+    local function open()
+      local udp = assert(socket.udp4())
+      assert(udp:setsockname("127.0.0.1", 0))
+      return udp
+    end
+    local sender, all = assert(luasocket.udp4()), {}
+    for i = 1, 40 do all[i] = open() end
+    for _ = 1, 200 do
+      local replaced = math.random(#all) -- the new socket gets the descriptor of the old one
+      all[replaced]:close()
+      all[replaced] = open()
+      local first = math.random(2, 20)
+      local listed, unlisted = table.move(all, first, #all, 1, {}), all[first - 1]
+      local target = replaced >= first and all[replaced] or listed[math.random(#listed)]
+      process.spawn(function()
+        sender:sendto("unlisted", unlisted:getsockname())
+        process.sleep(1)
+        sender:sendto("listed", target:getsockname())
+      end)
+      local began = process.now()
+      local ready = socket.select(listed, nil, 60)
+      assert.is_true(#ready == 1 and ready[1] == target and process.now() - began < 60000)
+      assert.same({ "listed", "unlisted" }, { target:receive(), unlisted:receive() })
+    end
+    process.spawn(function()
+      process.sleep(1)
+      all[1]:close()
+    end)
+    assert.equal("timeout", (select(3, socket.select(all))))
+    for _, udp in ipairs(all) do udp:close() end
+    sender:close()
+  end))
+
   it("select times out if its time ends between two readings of the clock", inside(function()
     local server, now, readings = assert(luasocket.bind("127.0.0.1", 0)), process.now, 0
     local _ <close> = setmetatable({}, { __close = function()

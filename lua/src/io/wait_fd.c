@@ -404,23 +404,46 @@ static void add_list(lua_State *L, int arg, lua_Integer events) {
   lua_pop(L, 1);
 }
 
-/* Pops that table. Closed descriptors, and files, which never make anybody wait, are left out. */
-static void watch_all(lua_State *L, int set) {
-  for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
+/* Changes the set from one such table to another. Closed descriptors, and files, which never make
+ * anybody wait, are left out. One that stays is added again, because it may be another file now.
+ * That is cheap if it fails. */
+static void watch_all(lua_State *L, int set, int before, int wanted) {
+  for (lua_pushnil(L); lua_next(L, before); lua_pop(L, 2)) {
+    int fd = (int)lua_tointeger(L, -2);
+    lua_rawgeti(L, wanted, fd);
+    if (!lua_rawequal(L, -1, -2)) (void)!epoll_ctl(set, EPOLL_CTL_DEL, fd, NULL);
+  }
+  for (lua_pushnil(L); lua_next(L, wanted); lua_pop(L, 1)) {
     struct epoll_event e = {.events = (uint32_t)lua_tointeger(L, -1)};
     (void)!epoll_ctl(set, EPOLL_CTL_ADD, (int)lua_tointeger(L, -2), &e);
   }
-  lua_pop(L, 1);
 }
 
-/* any_fd(readers, writers): an object for wait_fd. It can be read once one of the readers can be
- * read or one of the writers can be written. */
+/* set:watch(readers, writers): from now on, the set can be read once one of the readers can be read
+ * or one of the writers can be written. The user value is the table of the last call. */
+static int any_watch(lua_State *L) {
+  int set = *(int *)luaL_checkudata(L, 1, any_fd_name);
+  lua_settop(L, 3);
+  lua_getiuservalue(L, 1, 1);
+  lua_newtable(L);
+  add_list(L, 2, EPOLLIN);
+  add_list(L, 3, EPOLLOUT);
+  watch_all(L, set, 4, 5);
+  lua_setiuservalue(L, 1, 1);
+  return 0;
+}
+
+/* any_fd(): an empty set of descriptors, for wait_fd */
 static int core_any_fd(lua_State *L) {
-  static const luaL_Reg methods[] = {
-      {"getfd", any_getfd}, {"__close", any_close}, {"__gc", any_close}, {NULL, NULL}};
-  lua_settop(L, 2);
-  int *set = lua_newuserdatauv(L, sizeof *set, 0);
+  static const luaL_Reg methods[] = {{"getfd", any_getfd},
+                                     {"watch", any_watch},
+                                     {"close", any_close},
+                                     {"__gc", any_close},
+                                     {NULL, NULL}};
+  int *set = lua_newuserdatauv(L, sizeof *set, 1);
   *set = -1;
+  lua_newtable(L);
+  lua_setiuservalue(L, -2, 1);
   if (luaL_newmetatable(L, any_fd_name)) {
     luaL_setfuncs(L, methods, 0);
     lua_pushvalue(L, -1);
@@ -430,12 +453,7 @@ static int core_any_fd(lua_State *L) {
   ph_stdio_hold();
   *set = epoll_create1(EPOLL_CLOEXEC);
   ph_stdio_release();
-  if (*set < 0) return lph_error(L, PH_EFILES, NULL);
-  lua_newtable(L);
-  add_list(L, 1, EPOLLIN);
-  add_list(L, 2, EPOLLOUT);
-  watch_all(L, *set);
-  return 1;
+  return *set < 0 ? lph_error(L, PH_EFILES, NULL) : 1;
 }
 
 /* ready_fds(descriptors, mode): the list of those on which a read or write would not block now */
