@@ -40,7 +40,7 @@ describe("the end of a process", function()
     local function deeper(n) return n == 0 and error("deep") or 1 + deeper(n - 1) end
     local reason = reason_of(deeper, 20000)
     assert.matches("deep$", reason[2])
-    assert.matches("process_end_spec.lua:%d+: in function", reason[3])
+    assert.matches("process_end_spec.lua:%d+: in upvalue 'deeper'", reason[3])
     assert.matches("more than %d+ levels%)$", reason[3])
     assert.is_true(#reason[3] < 5000)
   end))

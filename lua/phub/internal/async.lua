@@ -209,7 +209,7 @@ end
 ---@return phub.error
 local function raised(err)
   local is_portable = err ~= nil and core.once_pack(err, "error")
-  local reason = { "error", is_portable and err or core.text(err), debug.traceback(nil, 2) }
+  local reason = { "error", is_portable and err or core.text(err), core.traceback(2) }
   return errors.new("raised", "the function has raised an error", { reason = reason })
 end
 

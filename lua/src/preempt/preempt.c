@@ -43,6 +43,7 @@
 #include "preempt/pieces.h"
 #include "preempt/preempt.h"
 #include "preempt/sampler.h"
+#include "preempt/stack_text.h"
 #include "preempt/switch_point.h"
 #include "preempt/work.h"
 
@@ -678,6 +679,7 @@ void lph_open_preempt(lph_ctx *ctx, lua_State *L) {
   lph_check_call_info(L);
   lph_setfuncs(ctx, L, functions);
   lph_setfuncs(ctx, L, lph_sampler_functions);
+  lph_setfuncs(ctx, L, lph_stack_text_functions);
   lph_open_userhook(ctx, L);
   lph_open_task(ctx, L);
 }

@@ -89,7 +89,6 @@ int lph_msgh(lua_State *L);
  * traceback, [0] = error }; the message is the error itself where that can travel, else its text. A
  * lack of memory stays the string that Lua made of it. Never raises. [-1, +1] */
 void lph_failure(lua_State *L, int status);
-void lph_traceback(lua_State *L, lua_State *co, int level); /* of co, as a string [-0, +1] */
 /* text on one line: a traceback's lines become "a <- b" */
 void lph_one_line(char *out, size_t size, const char *text);
 void lph_make_failure(lua_State *L); /* an error and its traceback become such a table [-2, +1] */

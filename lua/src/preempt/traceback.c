@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "preempt/preempt.h"
+#include "preempt/stack_text.h"
 
 /* ---- Tracebacks that are put aside -------------------------------------------------------------
  *
@@ -42,35 +43,6 @@ static void take_back(lua_State *L, const char *key) {
   lua_pushnil(L);
   lua_rawset(L, -3);
   lua_pop(L, 1);
-}
-
-static void push_level(lua_State *L, lua_State *co, lua_Debug *ar) {
-  lua_getinfo(co, "Sl", ar);
-  if (ar->currentline > 0)
-    lua_pushfstring(L, "\n\t%s:%d: in function <%s:%d>", ar->short_src, ar->currentline,
-                    ar->short_src, ar->linedefined);
-  else
-    lua_pushfstring(L, "\n\t%s: in ?", ar->short_src);
-}
-
-/* As luaL_traceback. That counts the levels, several times over, which takes seconds after a
- * recursion without end, and nothing can preempt it: of so deep a stack only the top is shown. */
-void lph_traceback(lua_State *L, lua_State *co, int level) {
-  enum { DEEP = 10000, SHOWN = 20 };
-  lua_Debug ar;
-  if (!lua_getstack(co, DEEP, &ar)) {
-    luaL_traceback(L, co, NULL, level);
-    return;
-  }
-  luaL_Buffer b;
-  luaL_buffinit(L, &b);
-  luaL_addstring(&b, "stack traceback:");
-  for (int i = level; i < level + SHOWN && lua_getstack(co, i, &ar); i++) {
-    push_level(L, co, &ar);
-    luaL_addvalue(&b);
-  }
-  luaL_addstring(&b, "\n\t...\t(more than 10000 levels)");
-  luaL_pushresult(&b);
 }
 
 /* (error), called by the handler */

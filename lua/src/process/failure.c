@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "preempt/stack_text.h"
 #include "process/lsched.h"
 
 void lph_place(lua_State *L, int idx, char out[LPH_PLACE]) {

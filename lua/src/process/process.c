@@ -6,6 +6,7 @@
 #include "process/heritage.h"
 #include "process/once.h"
 #include "process/outbox.h"
+#include "values/loaded.h"
 
 /* the record of the process in whose name L runs; raises when it has ended */
 static ph_proc *self_proc(lua_State *L, lph_ctx *ctx) {
@@ -443,7 +444,7 @@ static int process_busy(lua_State *L) {
 }
 
 static int process_modules(lua_State *L) {
-  lph_modules_push(L);
+  lph_loaded_push(L);
   return 1;
 }
 
@@ -465,7 +466,7 @@ static int process_info(lua_State *L) {
   ph_pid pid = lph_check_pid(L, 1);
   if (ph_id_node(pid) != PH_SELF) return not_here(L);
   lph_main_turn(ctx, L);
-  lph_modules_push(L);
+  lph_loaded_push(L);
   const ph_proc *p = ph_proc_find(ctx->sys, pid);
   if (!p) return lph_error(L, PH_ENOPROC, NULL);
   size_t memory = memory_of(ctx, L, p, lua_gettop(L), 0).bytes;

@@ -188,22 +188,6 @@ static void look_at_messages(measure *m, lph_ctx *ctx, const ph_proc *p) {
   }
 }
 
-void lph_modules_push(lua_State *L) {
-  lua_newtable(L);
-  int set = lua_gettop(L);
-  lua_getfield(L, LUA_REGISTRYINDEX, LUA_LOADED_TABLE);
-  for (lua_pushnil(L); lua_next(L, set + 1);) {
-    if (!lua_istable(L, -1)) {
-      lua_pop(L, 1);
-      continue;
-    }
-    lua_pushboolean(L, 1);
-    lua_rawset(L, set);
-  }
-  lua_pushboolean(L, 1);
-  lua_rawset(L, set); /* package.loaded itself */
-}
-
 lph_estimate lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p, int modules, int counts) {
   const lph_proc *lp = p->data;
   luaL_checkstack(L, 10, NULL);

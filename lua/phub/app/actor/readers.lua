@@ -29,7 +29,7 @@ local TIMEOUT_MS, POLL_MS = 5000, 10
 
 -- ---- Running a reader
 
-local function as_reason(err) return { "error", once.portable(err), debug.traceback(nil, 2) } end
+local function as_reason(err) return { "error", once.portable(err), core.traceback(2) } end
 
 local function failure_of(reader, message, reason)
   local raised = type(reason) == "table" and reason[2] or reason

@@ -141,7 +141,7 @@ end
 
 entry_points[attempt] = function(self, _, value) return self.host.name_run(self.state, value) end
 
-local function as_reason(err) return { "error", values.portable(err), debug.traceback(nil, 2) } end
+local function as_reason(err) return { "error", values.portable(err), core.traceback(2) } end
 
 -- That is no verdict on the message, so it counts as a crash. Lua calls no message handler for its own such errors.
 local function lacks_memory(reason)

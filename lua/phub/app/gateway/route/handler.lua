@@ -72,7 +72,7 @@ local function log(route, what) core.log("error", ("gateway: the route %s %s"):f
 
 ---@param raised any
 ---@return { raised: any, traceback: string }
-local function with_traceback(raised) return { raised = raised, traceback = debug.traceback("", 2) } end
+local function with_traceback(raised) return { raised = raised, traceback = "\n" .. core.traceback(2) } end
 
 --- A call that did not run says nothing about the handler around it.
 ---@param err phub.error

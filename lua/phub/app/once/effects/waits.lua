@@ -54,7 +54,7 @@ end
 -- ---- For tasks. These functions work on the calling callback.
 
 local function note_traceback(err)
-  select(2, current()).traceback = debug.traceback(nil, 2)
+  select(2, current()).traceback = core.traceback(2)
   return err
 end
 
