@@ -13,7 +13,7 @@ local report = require "spec.bench.report"
 local SECTIONS = {
   "start", "pauses", "single", "reads", "change", "move", "memory", "growth", "calls", "messages", "tls", "preempt",
   "idle", "sockets", "outer", "offload", "topics", "durable", "sleep", "outages", "command", "segments",
-  "encryption",
+  "encryption", "breadth",
 }
 if package.searchpath("spec.app.bench.sections", package.path) then
   for _, name in ipairs((require "spec.app.bench.sections")) do table.insert(SECTIONS, name) end

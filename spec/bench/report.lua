@@ -49,6 +49,7 @@ end
 ---@field max? number
 ---@field runs? number[]  what value is the median of
 ---@field limit? { what: string, value: number, unit?: string }  what the machine can do
+---@field growth? number  the value over that at a tenth of the size
 ---@field load? number  the machine's load average when it was measured
 
 -- The rows of the same measure, one for each round.
@@ -88,12 +89,20 @@ local function compare(self, r)
     figure(measure.percentile(r.ratios, 0)), figure(measure.percentile(r.ratios, 1)))
 end
 
+--- Keeps a row without printing it. Returns the columns that compare it with another revision.
 ---@param r bench.row
-function Report:row(r)
+---@return string
+function Report:add(r)
   local comparison = self.against and compare(self, r) or ""
   r.load = require "luv".loadavg()
   r.to_limit = r.limit and ratio(r.value, r.limit.value, r.unit)
   self.rows[#self.rows + 1] = r
+  return comparison
+end
+
+---@param r bench.row
+function Report:row(r)
+  local comparison = self:add(r)
   local limit = r.limit and ("%s %s"):format(short(r.limit.value, r.unit), r.limit.what) or ""
   self:print(FORMAT:format(r.what, r.nodes, r.n and grouped(r.n) or "", short(r.value, r.unit),
     short(r.p99, r.unit), short(r.max, r.unit), limit, figure(r.to_limit)) .. comparison)
