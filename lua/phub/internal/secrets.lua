@@ -21,10 +21,15 @@ end
 ---@param value string
 function secrets.remember_value(value) known[value] = true end
 
+--- True for any text that contains a connection string with a password.
+---@param text string
+---@return boolean
+function secrets.has_password(text) return (text:find "password%s*=" or text:find "://[^/]*:.*@") ~= nil end
+
 --- Remembers the password of a database: in its connection string, or in PGPASSWORD.
 ---@param target string
 function secrets.remember_database(target)
-  if target:find "password%s*=" or target:find "://[^/]*:.*@" then known[target] = true end
+  if secrets.has_password(target) then known[target] = true end
   local password = os.getenv "PGPASSWORD"
   if password then known[password] = true end
 end

@@ -1,4 +1,6 @@
 -- The words of a command line: options by name, and the others in their order.
+local secrets = require "phub.internal.secrets"
+
 local options = {}
 
 ---@class phub.command.option
@@ -86,7 +88,10 @@ function options.parse(words, command)
   local least = command.least or 0
   if found.help then return found end
   if #found < least then return nil, ("too few arguments: %s expected"):format(command.arguments) end
-  if #found > (command.most or least) then return nil, ("too many arguments: %q"):format(found[#found]) end
+  if #found > (command.most or least) then
+    local last = found[#found]
+    return nil, "too many arguments: " .. (secrets.has_password(last) and "one with a password" or ("%q"):format(last))
+  end
   local problem = command.check and command.check(found)
   if problem then return nil, problem end
   return found
