@@ -35,18 +35,10 @@ end
 ---@return phub.error?  the first
 local function at_once(parts, fn)
   local outcomes = {}
-  for i, part in ipairs(parts) do
-    outcomes[i] = future.new()
-    local pid, problem = core.spawn(function()
-      local ok, result, err = pcall(fn, part)
-      if not ok then err = core.error("exit", tostring(result)) end
-      outcomes[i]:resolve { err = err }
-    end)
-    if not pid then outcomes[i]:resolve { err = problem } end
-  end
+  for i, part in ipairs(parts) do outcomes[i] = future.async(fn, part) end
   local first
   for i, part in ipairs(parts) do
-    local err = outcomes[i]:await().err
+    local _, err = outcomes[i]:await()
     if err and not first then first = error_of(part, err) end
   end
   return first

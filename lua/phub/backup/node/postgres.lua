@@ -174,10 +174,8 @@ end
 function steps.begin_restore(session)
   local transaction, err = open(session, "begin isolation level read committed")
   if not transaction then return nil, err end
-  for _, statement in ipairs { CLOSE_CRASHED_SESSIONS, "commit and chain", NO_TIMEOUT } do
-    local ok, problem = transaction:run(statement)
-    if not ok then return nil, problem end
-  end
+  err = transaction:run_all(CLOSE_CRASHED_SESSIONS, "commit and chain", NO_TIMEOUT)
+  if err then return nil, err end
   local rows, problem = transaction:run("select pg_try_advisory_xact_lock($1)::int", transaction.hub)
   if not rows then return nil, problem end
   if (">i4"):unpack(rows[1][1]) == 0 then return nil, core.error("busy", "another restore is under way") end
