@@ -88,6 +88,39 @@ describe("a joint backup", function()
     refuse(1, "cut off", file, "actors=DIR/a", "grid=DIR/g")
   end)
 
+  it("changes no storage if a newer backup takes its name between two hubs", function()
+    local file, newer = folders.new() .. "/file", folders.new() .. "/file"
+    folders.write(file, folders.read(SAMPLE))
+    assert.is_nil(backup_file.create_index(newer, coin_site.HUBS, 1))
+    for _, hub in ipairs(coin_site.HUBS) do assert(backup_file.append(newer, hub, 1):finish(0, 0)) end
+    local init = ([[
+      local backup_file = require "phub.backup.format.file"
+      local scan = backup_file.scan
+      function backup_file.scan(path, each, hub)
+        if hub == "grid" then assert(os.rename(%q, path)) end
+        return scan(path, each, hub)
+      end ]]):format(newer)
+    local words = { "restore", file, "--storage", "actors=" .. dir .. "/a", "--storage", "grid=" .. dir .. "/g" }
+    local code, text = run(words, { LUA_INIT = init })
+    assert.same({ 1, {} }, { code, folders.names(dir) }, text)
+    assert.matches("was replaced while it was read", text)
+  end)
+
+  it("restores all hubs, and fails, if their directories cannot be given to their owners", function()
+    local init = [[ require "phub.core".give_to_owner_of = function() return nil, "not permitted" end ]]
+    local words = { "restore", SAMPLE, "--storage", "actors=" .. dir .. "/a", "--storage", "grid=" .. dir .. "/g" }
+    local code, text = run(words, { LUA_INIT = init })
+    assert.equal(1, code)
+    assert.matches("/a is restored, but .*/g is restored, but ", text)
+  end)
+
+  it("quotes no password from a place that lacks its --storage", function()
+    local code, text = run { "restore", SAMPLE, "--storage", "actors=done", "grid=postgresql://app:hush@127.0.0.1:1" }
+    assert.equal(2, code)
+    assert.matches("too many arguments", text)
+    assert.not_matches("hush", text)
+  end)
+
   it("needs exactly one place for each hub", function()
     local advice = "before the nodes start, with %-%-storage actors=PLACE %-%-storage grid=PLACE"
     refuse(2, advice, SAMPLE)

@@ -36,8 +36,11 @@ local storage = require "phub.hub.storage"
 ---@param err phub.error
 ---@return integer  the exit code
 local function fail(job, err)
-  if job.prefix ~= "" then err = core.error(err.code, job.prefix .. err.message) end
-  return command.failed(err)
+  if job.prefix == "" then return command.failed(err) end
+  local code = command.failed(core.error(err.code, job.prefix .. err.message))
+  local may_be_restored = err.code == "storage_in_use"
+  if may_be_restored then out.complain(("if this backup has filled it, give --storage %s=done"):format(job.hub)) end
+  return code
 end
 
 ---@param job phub.restore.job
@@ -66,10 +69,7 @@ local function mark_all(jobs, resources)
     local target, refusal = open_target(job)
     if not target then
       cancel(jobs)
-      local code = fail(job, assert(refusal))
-      local may_be_restored = job.prefix ~= "" and assert(refusal).code == "storage_in_use"
-      if may_be_restored then out.complain(("if this backup has filled it, give --storage %s=done"):format(job.hub)) end
-      return code
+      return fail(job, assert(refusal))
     end
     job.target = resources:add(target)
   end
@@ -93,6 +93,7 @@ local function read_source(path, job)
   return sources.read(path, request)
 end
 
+--- The file is opened anew for each hub, and a scheduled backup may take its name meanwhile.
 ---@param path string
 ---@param jobs phub.restore.job[]
 ---@param resources phub.backup.resources
@@ -100,13 +101,17 @@ end
 local function read_all(path, jobs, resources)
   for _, job in ipairs(jobs) do
     local source, problem = read_source(path, job)
-    if not source then
-      out.complain(assert(problem))
-      local has_sigint = assert(problem):find "interrupted!$" -- which the interpreter raises
+    if source then
+      job.source = resources:add(source)
+      local is_replaced = source.time ~= jobs[1].source.time or source.hub ~= (job.hub or source.hub)
+      if is_replaced then problem = path .. " was replaced while it was read; restore again" end
+    end
+    if problem then
+      out.complain(problem)
+      local has_sigint = problem:find "interrupted!$" -- which the interpreter raises
       if not has_sigint then cancel(jobs) end
       return command.NO
     end
-    job.source = resources:add(source)
   end
   return nil
 end
@@ -124,15 +129,10 @@ local function fill(job, at)
   else
     _, err, advice = cluster.fill(at, job.source)
   end
-  if err then
-    local code = fail(job, err)
-    if advice then out.complain(advice) end
-    return code
-  end
-  local problem = job.target and job.target:give_to_owner()
-  if not problem then return nil end
-  out.complain(problem)
-  return command.NO
+  if not err then return nil end
+  local code = fail(job, err)
+  if advice then out.complain(advice) end
+  return code
 end
 
 ---@param jobs phub.restore.job[]
@@ -140,6 +140,7 @@ end
 ---@return integer? code  of a failure
 local function fill_all(jobs, at)
   local skips = {}
+  local has_wrong_owner = false
   for _, job in ipairs(jobs) do
     local code = fill(job, at)
     if code then
@@ -147,7 +148,13 @@ local function fill_all(jobs, at)
       return code
     end
     table.insert(skips, ("--storage %s=done"):format(job.source.hub))
+    local problem = job.target and job.target:give_to_owner()
+    if problem then
+      out.complain(problem)
+      has_wrong_owner = true
+    end
   end
+  if has_wrong_owner then return command.NO end
   out.complain(sources.REPEATS)
   return nil
 end
