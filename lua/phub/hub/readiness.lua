@@ -27,8 +27,13 @@ end
 ---@return boolean
 function readiness.is_loading() return is_loading end
 
+local hubs_before_leaving = 0
+
 --- The node has begun to leave.
-function readiness.leave() leaving = true end
+function readiness.leave()
+  if not leaving then hubs_before_leaving = #core.hubs() end
+  leaving = true
+end
 
 ---@return boolean
 function readiness.is_leaving() return leaving end
@@ -45,7 +50,10 @@ end
 
 --- True while the node may run only some of its program's hubs.
 ---@return boolean
-function readiness.are_hubs_changing() return is_loading or leaving or connecting > 0 end
+function readiness.are_hubs_changing()
+  local has_stopped_a_hub = leaving and #core.hubs() < hubs_before_leaving
+  return is_loading or connecting > 0 or has_stopped_a_hub
+end
 
 ---@type table<string, string>  by the id of a hub
 local directories = {}

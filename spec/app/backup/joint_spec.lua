@@ -104,16 +104,18 @@ describe("a joint backup", function()
     assert.matches("hub first is backed up.*hub second is backed up", (succeed({ "backup", file }, site:env())))
   end)
 
-  it("does not take the last hub of a stopping node for all", function()
+  it("takes a stopping node until one of its hubs has stopped", function()
     local site <close> = serve()
     site.nodes[1]:eval [[
       phub.node.before_stop(function()
-        assert(phub.stop "actors")
-        _G.has_stopped = true
+        _G.is_stopping = true
         phub.process.sleep(600000)
       end)
       phub.process.spawn(function() phub.node.stop() end) ]]
-    eventually(function() return site.nodes[1]:eval "return has_stopped" end, MS)
+    eventually(function() return site.nodes[1]:eval "return is_stopping" end, MS)
+    local last = folders.new() .. "/last.phub"
+    assert.matches("hub actors is backed up.*hub grid is backed up", (succeed({ "backup", last }, site:env())))
+    site.nodes[1]:eval_within(MS, [[ assert(phub.stop "actors") ]])
     refuse(site, "all nodes of hub grid are starting or stopping")
   end)
 
@@ -268,6 +270,22 @@ describe("a joint backup", function()
       assert.equal(1, code)
       assert.matches("hub grid: .*Restore again with %-%-storage actors=done", text)
       assert_refused("grid", url)
+    end)
+
+    it("says how to go on if another host has filled the database meanwhile", function()
+      local url = new_database()
+      local site <close> = coin_site.new(2, { actors = url })
+      local init = [[
+        local core = require "phub.core"
+        local import = core.backup_import
+        function core.backup_import(batches, hub, url, bodies)
+          assert(import(batches, hub, url, bodies))
+          return import(function() end, hub, url, bodies)
+        end ]]
+      local code, text = run(site:restore_words(SAMPLE, 1), { LUA_INIT = init })
+      assert.equal(1, code)
+      assert.matches("storage_in_use: hub actors: .*%-%-storage actors=done", text)
+      assert_refused("grid", site:storage("grid", 1))
     end)
 
     it("leaves no mark in a database if the file is damaged", function()

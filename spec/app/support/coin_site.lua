@@ -47,7 +47,7 @@ function Site:is_up(i) return self.nodes[i] ~= nil and not self.nodes[i].dead en
 --- Starts a node without hubs. `env` is for another release.
 function Site:launch(i, env)
   self.cluster.count = i - 1 -- so that the node keeps its name
-  local options = { listen = self.addresses[i], join = self.addresses, heartbeat_timeout = 2000 }
+  local options = { listen = self.addresses[i], join = self.addresses, heartbeat_timeout = 2000, shutdown_timeout = MS }
   self.nodes[i] = self.cluster:add { node = values.line(options), env = env }
   return self.nodes[i]
 end
