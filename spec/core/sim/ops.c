@@ -141,14 +141,14 @@ void sim_num_free(sim *s, sim_num *x) {
  * because its tombstone is gone. It needs a new start if some node remembers the end of the old
  * one. Without that report the new start stays unknown here, and fails the history.
  * The same happens to a child that was stopped by a node which has missed the switch to a roster.
- * A start whose function has failed on one node may have run and saved on another before its
- * requester withdraws it. That state is kept too. */
+ * During a fault, a start whose function has failed on one node may have run and saved on another
+ * before its requester withdraws it. That state is kept too (doc/hubs/hub_guarantees.md). */
 void sim_revived(sim *s, const hs_node *n, int id) {
   if (id >= SIM_IDS) return;
   const ph_reg *reg = row_of(n->hub, id)->reg;
   const sim_num *old = sim_num_of(s, n, id, reg->writer->handle->num);
   if (!old) return;
-  bool has_failed_elsewhere = old->kind == 'm' && old->fate == SIM_ERROR && old->ran;
+  bool has_failed_elsewhere = old->has_failed_in_fault && old->ran;
   if (!(s->majority_lost || sim_mixes_releases(s) || has_failed_elsewhere)) return;
   sim_num *x = num_new(s, id, n->host, n->hub->requests.next_start - 1, old->kind);
   x->fate = SIM_DONE;
@@ -164,10 +164,21 @@ static bool displaced(const sim *s, const sim_num *x) {
   return false;
 }
 
+static bool is_owed(const sim_num *x) {
+  return x->fate == SIM_DONE && !x->may_end && !x->lost;
+}
+
+/* A start that supersedes this one keeps the id known, unless it may be gone itself. */
+static bool may_leave_no_start(const sim *s, const sim_num *x) {
+  for (const sim_num *y = s->nums[x->id]; y; y = y->next)
+    if (y != x && (sim_displaces(s, y, x) || (!is_owed(y) && sim_may_supersede(s, y, x))))
+      return true;
+  return false;
+}
+
 bool sim_must_be_known(const sim *s, int id, uint64_t at) {
   for (const sim_num *x = s->nums[id]; x; x = x->next)
-    if (x->fate == SIM_DONE && x->done_at <= at && !x->may_end && !x->lost && !displaced(s, x))
-      return true;
+    if (is_owed(x) && x->done_at <= at && !may_leave_no_start(s, x)) return true;
   return false;
 }
 
@@ -446,6 +457,8 @@ static void start_answered(sim *s, sim_act *a, int i) {
     return;
   }
   x->fate = may_have_started(s, o->err[i]) ? SIM_UNKNOWN : SIM_ERROR;
+  bool is_undisturbed = a->calm && a->faults == s->fault_count;
+  x->has_failed_in_fault = o->err[i] == 0 && !is_undisturbed;
   if (o->err[i] != PH_EALREADY) sim_shaken(s, x->id);
   check_error(s, a, x->id, o->err[i], x);
   if (x->fate == SIM_ERROR && o->op->rows[i].is_repeated) check_holders(s, a, x, true);
