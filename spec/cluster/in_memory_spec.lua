@@ -66,6 +66,16 @@ describe("a hub on a node, with neither a storage nor storage = false,", functio
     for _, name in ipairs { "cast", "start_child", "save" } do assert.matches(name .. "[^\n]*storage = false", log) end
   end)
 
+  it("logs its first refusal, since the program may drop the error of a call", function()
+    c = cluster.start(0)
+    local _, log = run [[
+      assert(start_node())
+      local hub = assert(phub.start_link { hub_id = "h" })
+      for _, id in ipairs { "a", "b" } do hub:call(meters.durable(id), 1) end ]]
+    local _, count = log:gsub("hub h refuses children that save[^\n]*" .. REMEDIES:gsub("%.%*", "[^\n]*"), "")
+    assert.equal(1, count, log)
+  end)
+
   it("refuses the durable child of an observer, which a member with storage = false takes", function()
     c = cluster.start(1, { env = UNSET })
     local observer = c:add { hub = '{ hub_id = "h", runs_children = false }' }

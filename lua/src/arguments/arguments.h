@@ -24,6 +24,7 @@ typedef struct lph_hub {
   uint32_t hooks;              /* slot of its handlers (hook.c); 0: it has had none */
   bool alters;                 /* ... one of child_data_alter among them */
   bool needs_storage;          /* see hubs/in_memory.h */
+  bool has_refused_saver;      /* ... and has logged that */
   bool declines_handover;      /* its migration strategy says `handover = false` */
   int timer;                   /* see deadline.c; 0: none */
   lph_own *own;                /* by kind, in the object's user value; NULL: it has none */

@@ -69,14 +69,14 @@ static int child_convert(lua_State *L) {
   const char *id = lph_id_arg(L, 2, &len), *why = NULL;
   uint64_t due = lph_due(ctx, lph_check_ms(L, 3, 0));
   lph_task *t = lph_wait_begin(L, ctx);
-  const lph_hub *hub = lph_hub_to(L, ctx, 1); /* a finalizer may have stopped it */
+  lph_hub *hub = lph_hub_to(L, ctx, 1); /* a finalizer may have stopped it */
   ph_child *c;
   ph_pid server;
   int err = hub ? ph_hub_find_convertible(hub->h, id, len, &c, &server, &why) : PH_ENOTALIVE;
   bool lacks_storage = !err && lph_refuses_savers(hub);
   if (!err && server && !lacks_storage) return ask_server(L, t, server, due);
   lph_wait_drop(t);
-  if (lacks_storage) return lph_refuse_saver(L);
+  if (lacks_storage) return lph_refuse_saver(L, hub);
   if (!err) err = ph_child_convert(c, &why);
   return lph_push_conversion_result(L, err, why);
 }

@@ -8,17 +8,24 @@ bool lph_refuses_savers(const lph_hub *hub) {
   return hub->needs_storage && ph_rt_started(hub->ctx->rt);
 }
 
-int lph_refuse_saver(lua_State *L) {
-  return lph_refuse(L, PH_ECONFIG, "storage",
-                    "saved states would be lost with the last node. Give the hub the option "
-                    "storage, a directory or a PostgreSQL URL. To keep states only in memory, set "
-                    "storage = false, or PHUB_IN_MEMORY=1 in the environment");
+static const char REASON[] =
+    "saved states would be lost with the last node. Give the hub the option storage, a directory "
+    "or a PostgreSQL URL. To keep states only in memory, set storage = false, or PHUB_IN_MEMORY=1 "
+    "in the environment";
+
+/* The remedy is the operator's, while a program may drop the error or pass it on to a client. */
+int lph_refuse_saver(lua_State *L, lph_hub *hub) {
+  if (!hub->has_refused_saver) {
+    hub->has_refused_saver = true;
+    ph_logf(hub->ctx->env, PH_LOG_ERROR, "hub %s refuses children that save: %s", hub->id, REASON);
+  }
+  return lph_refuse(L, PH_ECONFIG, "storage", REASON);
 }
 
 /* refuse_saver() -> nil, err */
 static int refuse_saver(lua_State *L) {
   lph_get(L);
-  return lph_refuse_saver(L);
+  return lph_refuse(L, PH_ECONFIG, "storage", REASON);
 }
 
 /* hub_lacks_storage(hub) -> true if the hub has saving children, and needs a storage for them */

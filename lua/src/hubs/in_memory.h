@@ -9,8 +9,8 @@
 #include "arguments/arguments.h"
 
 bool lph_refuses_savers(const lph_hub *hub);
-/* Pushes nil and the error that names the remedies, and returns 2. */
-int lph_refuse_saver(lua_State *L);
+/* Pushes nil and the error that names the remedies, and returns 2. Logs a hub's first refusal. */
+int lph_refuse_saver(lua_State *L, lph_hub *hub);
 
 extern const luaL_Reg lph_in_memory_functions[];
 

@@ -86,7 +86,7 @@ static int save_value(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *st
   char path[LPH_PATH] = "value";
   if (is_refused_saver(c, state)) {
     lph_wait_drop(t);
-    return lph_refuse_saver(L);
+    return lph_refuse_saver(L, ph_hub_user(ph_child_hub(c)));
   }
   if (ph_child_is_durable(c) && ctx->cur->proc && ctx->cur->proc->module) {
     lph_wait_drop(t);

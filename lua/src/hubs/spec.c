@@ -374,7 +374,7 @@ int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph
   }
   if (spec->durable && lph_refuses_savers(hub) && !ph_hub_is_durable(hub->h, id, id_len)) {
     ph_spec_unref(specs, spec);
-    return lph_refuse_saver(L);
+    return lph_refuse_saver(L, hub);
   }
   int err = list ? ph_statics_add(list, id, id_len, spec, metadata) : 0;
   if (!err) err = ph_op_add(op, id, id_len, spec, metadata);
