@@ -29,12 +29,27 @@ end
 
 local count = schema.integer(0)
 
--- A strategy of the user's own may ask about the same nodes again and again: the last ring is kept.
-local names, ring
+-- A strategy of the user's own may ask about many lists of nodes. One ring with all their names serves them all, because
+-- the points of other nodes do not change the order of a list's own.
+local MIN_KEPT_NAMES = 256 -- a ring takes 10 KiB for each
+local ring, names, is_on_ring = nil, {}, {}
 
-local function ring_of(nodes)
-  local wanted = table.concat(nodes, "\n")
-  if wanted ~= names then names, ring = wanted, assert(core.ring(nodes)) end
+local function ring_with(nodes)
+  local lacks_name = not ring
+  for _, node in ipairs(nodes) do lacks_name = lacks_name or not is_on_ring[node] end
+  if not lacks_name then return ring end
+  local members = core.node_started() and #core.node_list() or 0
+  local keeps_names = #names < math.max(MIN_KEPT_NAMES, 2 * members)
+  local wanted, is_wanted = {}, {}
+  for _, list in ipairs { nodes, keeps_names and names or nil } do
+    for _, name in ipairs(list) do
+      if not is_wanted[name] then table.insert(wanted, name) end
+      is_wanted[name] = true
+    end
+  end
+  ring = assert(core.ring(wanted, ring))
+  names = wanted
+  is_on_ring = is_wanted
   return ring
 end
 
@@ -46,7 +61,9 @@ local function belongs_to(strategy, hub, ids, instances, nodes)
   local expected = count(instances)
   if expected then schema.argerror(3, "belongs_to", expected, instances) end
   local hashes = strategy.name == "consistent_hashing"
-  if hashes and not strategy.options.max_load then return core.ring_places(ring_of(nodes), ids, instances) end
+  if hashes and not strategy.options.max_load then
+    return core.ring_places(ring_with(nodes), ids, instances, nodes)
+  end
   if not hashes then check_hub(strategy, "belongs_to", hub) end
   local among = {}
   for _, node in ipairs(nodes) do among[node] = true end

@@ -18,38 +18,77 @@ static void read_names(lua_State *L, int idx, ph_ring_node *out, size_t n) {
   }
 }
 
-/* ring(nodes) -> a ring of these names */
-static int ring(lua_State *L) {
-  lph_ctx *ctx = lph_get(L);
-  luaL_checktype(L, 1, LUA_TTABLE);
-  size_t n = lua_rawlen(L, 1);
-  ph_ring_node *nodes = lua_newuserdatauv(L, (n + 1) * sizeof *nodes, 0);
-  read_names(L, 1, nodes, n);
+static ph_ring *push_new_ring(lua_State *L) {
   ph_ring *r = lua_newuserdatauv(L, sizeof *r, 0);
-  ph_ring_init(r, lph_env(ctx));
+  ph_ring_init(r, lph_env(lph_get(L)));
   if (luaL_newmetatable(L, RING)) {
     lua_pushcfunction(L, ring_gc);
     lua_setfield(L, -2, "__gc");
   }
   lua_setmetatable(L, -2);
+  return r;
+}
+
+/* ring(nodes, ring?) -> that ring or a new one, with these names */
+static int ring(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TTABLE);
+  lua_settop(L, 2);
+  size_t n = lua_rawlen(L, 1);
+  ph_ring_node *nodes = lua_newuserdatauv(L, (n + 1) * sizeof *nodes, 0);
+  read_names(L, 1, nodes, n);
+  lua_pushvalue(L, 2);
+  ph_ring *r = lua_isnil(L, 2) ? push_new_ring(L) : luaL_checkudata(L, 2, RING);
   return ph_ring_set(r, nodes, n) ? lph_error(L, PH_ENOMEM, NULL) : 1;
 }
 
-/* ring_places(ring, ids, instances) -> { [id] = { names } } */
+typedef struct candidate { /* ph_ring_node.user */
+  const char *name;
+  bool is_listed;
+  lua_Integer taken_for; /* the position of the last id that has got this node */
+} candidate;
+
+static bool is_free(const void *position, const void *node) {
+  const candidate *c = node;
+  return c->is_listed && c->taken_for != *(const lua_Integer *)position;
+}
+
+/* Pushes the candidates, and returns how many the list at `idx` names. */
+static size_t push_candidates(lua_State *L, const ph_ring *r, int idx) {
+  candidate *all = lua_newuserdatauv(L, (r->node_count + 1) * sizeof *all, 0);
+  for (size_t i = 0; i < r->node_count; i++) {
+    all[i] = (candidate){.name = r->nodes[i].name};
+    r->nodes[i].user = &all[i];
+  }
+  size_t count = 0, len;
+  for (lua_Integer i = 1; lua_rawgeti(L, idx, i) == LUA_TSTRING; i++) {
+    const char *name = lua_tolstring(L, -1, &len);
+    candidate *c = ph_ring_named(r, name, len);
+    if (c && !c->is_listed) count++;
+    if (c) c->is_listed = true;
+    lua_pop(L, 1);
+  }
+  lua_pop(L, 1);
+  return count;
+}
+
+/* ring_places(ring, ids, instances, nodes) -> { [id] = { names } }, as on a ring of only those of
+ * its nodes */
 static int ring_places(lua_State *L) {
   const ph_ring *r = luaL_checkudata(L, 1, RING);
   luaL_checktype(L, 2, LUA_TTABLE);
+  luaL_checktype(L, 4, LUA_TTABLE);
   size_t most = (size_t)luaL_checkinteger(L, 3) + SPARE, len;
-  if (most > r->node_count) most = r->node_count;
-  for (size_t i = 0; i < r->node_count; i++) r->nodes[i].user = &r->nodes[i];
-  void **at = lua_newuserdatauv(L, (most + 1) * sizeof *at, 0);
+  size_t listed = push_candidates(L, r, 4);
+  if (most > listed) most = listed;
   lua_newtable(L);
   for (lua_Integer i = 1; lua_rawgeti(L, 2, i) == LUA_TSTRING; i++) {
     const char *id = lua_tolstring(L, -1, &len);
-    size_t n = most ? ph_ring_firsts(r, ph_ring_hash(id, len), most, at) : 0;
-    lua_createtable(L, (int)n, 0);
-    for (size_t k = 0; k < n; k++) {
-      lua_pushstring(L, ((const ph_ring_node *)at[k])->name);
+    uint64_t hash = ph_ring_hash(id, len);
+    lua_createtable(L, (int)most, 0);
+    for (size_t k = 0; k < most; k++) {
+      candidate *c = ph_ring_seek(r, hash, is_free, &i);
+      c->taken_for = i;
+      lua_pushstring(L, c->name);
       lua_rawseti(L, -2, (lua_Integer)k + 1);
     }
     lua_rawset(L, -3);
