@@ -11,6 +11,8 @@ local sources = {}
 ---@field sites table<integer, integer>  the results of sources.site
 ---@field digest integer  of the text
 ---@field modules string[]  that it requires by a literal name, also inside functions
+---@field loaded_paths string[]  that it passes to dofile or loadfile as literals
+---@field uses? table<string, string[]>  by package.path: the chunks of those modules and files that count
 
 local REQUIRE = "require[%s(,]*[\"']([%w_./-]+)[\"']"
 local LOAD, IS_LOADER = "%f[%a](%l+file)[%s(,]*[\"']([^\"'\n]+)[\"']", { dofile = true, loadfile = true }
@@ -32,7 +34,33 @@ local function read(path)
   for name in text:gmatch(REQUIRE) do
     if name:match "^[^.]*" ~= "phub" then table.insert(modules, name) end
   end
-  return { text = text, sites = {}, digest = hash(text), modules = modules }
+  local loaded_paths = {}
+  if text:find("dofile", 1, true) or text:find("loadfile", 1, true) then -- the pattern is slow
+    for loader, name in text:gmatch(LOAD) do
+      if IS_LOADER[loader] then table.insert(loaded_paths, name) end
+    end
+  end
+  return { text = text, sites = {}, digest = hash(text), modules = modules, loaded_paths = loaded_paths }
+end
+
+--- Each actor type asks again, so the result is kept.
+---@param source phub.source
+---@return string[] chunks
+local function chunks_used_by(source)
+  source.uses = source.uses or {}
+  if source.uses[package.path] then return source.uses[package.path] end
+  local chunks = {}
+  for _, name in ipairs(source.modules) do
+    local path = package.searchpath(name, package.path)
+    if path then table.insert(chunks, "@" .. path) end
+  end
+  for _, path in ipairs(source.loaded_paths) do
+    local loaded = files["@" .. path] or read(path)
+    local draws = loaded and loaded.text:find("math.random", 1, true) -- other such files are mostly settings
+    if draws then table.insert(chunks, "@" .. path) end
+  end
+  source.uses[package.path] = chunks
+  return chunks
 end
 
 ---@param found table<string, phub.source>
@@ -43,15 +71,7 @@ local function collect(found, chunk)
   if not source then return end
   files[chunk] = source
   found[chunk] = source
-  for _, name in ipairs(source.modules) do
-    local path = package.searchpath(name, package.path)
-    if path then collect(found, "@" .. path) end
-  end
-  for loader, path in source.text:gmatch(LOAD) do
-    local loaded = IS_LOADER[loader] and (files["@" .. path] or read(path))
-    local draws = loaded and loaded.text:find("math.random", 1, true) -- other such files are mostly settings
-    if draws then collect(found, "@" .. path) end
-  end
+  for _, used in ipairs(chunks_used_by(source)) do collect(found, used) end
 end
 
 --- Reads the file of a function, and the modules that it requires, directly or not.
