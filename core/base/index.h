@@ -75,6 +75,12 @@ void *ph_index_new(ph_index *ix, uint64_t hash, size_t size);
 /* Removes exactly this pointer, put with this hash; false when it is not there. Never fails for
  * lack of memory. */
 bool ph_index_remove(ph_index *ix, uint64_t hash, const void *item);
+/* Puts `other`, which has the same hash, in the place of this pointer, if that is there. */
+static inline void ph_index_replace(ph_index *ix, uint64_t hash, const void *item, void *other) {
+  for (const ph_table *t = ix->t; t < ix->t + 2 && t->slots; t++)
+    for (size_t i = hash & t->mask; t->slots[i].item; i = (i + 1) & t->mask)
+      if (t->slots[i].item == item) t->slots[i].item = other;
+}
 
 /* Iteration in no particular order. Between first and last call the index must not be changed.
  *   ph_index_iter it = {0}; while ((x = ph_index_next(ix, &it))) ... */

@@ -56,7 +56,8 @@ static void w_ms(ph_buf *b, const char *name, uint64_t ms) {
 static void w_start_options(ph_buf *b, const ph_child *c) {
   ph_number num = ph__child_num(c);
   const ph_req *q = c->row->reqs;
-  while (q && !(ph__op_is_start(q->op) && ph_number_eq(ph__req_number(q), num))) q = q->next_of_row;
+  while (q && !(ph__op_is_start(q->op) && ph_number_eq(ph__req_number(q), num)))
+    q = ph__req_older(q);
   ph_w_cstr(b, "start_opts");
   ph_w_map(b, q ? 4 : 0);
   if (!q) return;

@@ -47,6 +47,6 @@ void ph__report_run(ph_hub *h, const ph_child *c, ph_pid pid) {
     send_report(h, to, c, pid);
     return;
   }
-  for (ph_req *q = c->row->reqs; q; q = q->next_of_row)
+  for (ph_req *q = c->row->reqs; q; q = ph__req_older(q))
     if (ph_number_eq(ph__req_number(q), in->num)) ph__run_reported(h, q, h->self.node, pid);
 }

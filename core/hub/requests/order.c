@@ -2,7 +2,10 @@
  *
  * Operations take turns in slices, so a later request may have its turn first. The requests that
  * have yet to begin are therefore indexed by id, and the later one lets them begin ahead of it.
- * From then on they are in the list of their row, where start.c and stop.c keep the order.
+ * From then on they are in the line of their row, where start.c and stop.c keep the order.
+ *
+ * The index has only the oldest start and the oldest stop of an id. The others follow these in
+ * their rings of `peers`.
  *
  * Most operations are alone. So one operation is left out of the index, and its own ids are
  * searched. */
@@ -12,27 +15,31 @@ typedef struct query {
   const ph_req *later; /* NULL: any request counts */
   const char *id;
   size_t id_len;
-  unsigned kinds; /* a bit for each ph_op_kind */
+  ph_op_kind kind;
 } query;
-
-enum { STARTS = 1 << PH_OP_START, STOPS = 1 << PH_OP_STOP };
 
 /* Static children are only proposed, and a rollback ends only its own starts. */
 static bool keeps_order(const ph_op *op) {
   return !op->proposal && !op->undoes;
 }
 
-static bool matches(const void *item, const void *key) {
+static bool is_of_kind_and_id(const void *item, const void *key) {
   const ph_req *q = item;
   const query *x = key;
+  return q->op->kind == x->kind && ph_same(q->id, q->id_len, x->id, x->id_len);
+}
+
+static bool is_earlier(const ph_req *q, const ph_req *later) {
   const ph_op *op = q->op;
-  if (!op->submitted || op->over || !keeps_order(op) || !(x->kinds & 1u << op->kind)) return false;
-  if (x->later && op->order >= x->later->op->order) return false;
-  return ph_same(q->id, q->id_len, x->id, x->id_len);
+  return op->submitted && !op->over && keeps_order(op) && (!later || op->order < later->op->order);
 }
 
 static uint64_t hash_of(const ph_hub *h, const char *id, size_t n) {
   return ph_hash(id, n, h->seed);
+}
+
+static ph_req *next_of(const ph_req *q) {
+  return PH_CONTAINER(q->peers.next, ph_req, peers);
 }
 
 void ph__order_op_new(ph_hub *h, ph_op *op) {
@@ -40,42 +47,69 @@ void ph__order_op_new(ph_hub *h, ph_op *op) {
   if (!last || (last->submitted && last->cursor == last->count)) h->requests.unindexed = op;
 }
 
-void ph__order_op_ends(ph_hub *h, const ph_op *op) {
+void ph__order_op_ends(ph_hub *h, ph_op *op) {
   for (size_t i = 0; i < op->count; i++) ph__order_remove(h, &op->rows[i]);
   if (h->requests.unindexed == op) h->requests.unindexed = NULL;
 }
 
 int ph__order_add(ph_hub *h, ph_req *q) {
   if (q->op == h->requests.unindexed) return 0;
-  return ph_index_put(&h->requests.unbegun, hash_of(h, q->id, q->id_len), q);
+  uint64_t hash = hash_of(h, q->id, q->id_len);
+  query x = {NULL, q->id, q->id_len, q->op->kind};
+  ph_req *oldest = ph_index_find(&h->requests.unbegun, hash, is_of_kind_and_id, &x);
+  q->added_at = h->requests.op_count;
+  if (!oldest) return ph_index_put(&h->requests.unbegun, hash, q);
+  ph_list_push(&oldest->peers, &q->peers);
+  return 0;
 }
 
-void ph__order_remove(ph_hub *h, const ph_req *q) {
-  if (q->state != PH_REQ_NEW || q->op == h->requests.unindexed) return;
-  (void)ph_index_remove(&h->requests.unbegun, hash_of(h, q->id, q->id_len), q);
+void ph__order_remove(ph_hub *h, ph_req *q) {
+  if (q->state != PH_REQ_NEW || q->row || q->op == h->requests.unindexed) return;
+  uint64_t hash = hash_of(h, q->id, q->id_len);
+  if (ph_list_empty(&q->peers)) {
+    (void)ph_index_remove(&h->requests.unbegun, hash, q);
+    return;
+  }
+  ph_index_replace(&h->requests.unbegun, hash, q, next_of(q));
+  ph_list_remove(&q->peers);
 }
 
 static ph_req *find(const ph_hub *h, const query *x) {
   const ph_op *op = h->requests.unindexed;
   bool is_own = x->later && x->later->op == op;
-  ph_req *q = op && !is_own ? ph__op_req(op, x->id, x->id_len) : NULL;
-  if (q && q->state == PH_REQ_NEW && matches(q, x)) return q;
+  ph_req *q = op && !is_own && op->kind == x->kind ? ph__op_req(op, x->id, x->id_len) : NULL;
+  if (q && q->state == PH_REQ_NEW && is_earlier(q, x->later)) return q;
   if (ph_index_count(&h->requests.unbegun) == 0) return NULL;
-  return ph_index_find(&h->requests.unbegun, hash_of(h, x->id, x->id_len), matches, x);
+  ph_req *oldest =
+      ph_index_find(&h->requests.unbegun, hash_of(h, x->id, x->id_len), is_of_kind_and_id, x);
+  /* A request that was made after the submission of `later` is not earlier, nor is any behind it.
+   */
+  for (q = oldest; q && (!x->later || q->added_at <= x->later->op->order);) {
+    if (is_earlier(q, x->later)) return q;
+    if ((q = next_of(q)) == oldest) break;
+  }
+  return NULL;
 }
 
-void ph__order_begins(ph_hub *h, const ph_req *q) {
-  query x = {q, q->id, q->id_len, STARTS | STOPS};
+static ph_req *find_earlier(const ph_hub *h, const ph_req *q) {
+  ph_req *start = find(h, &(query){q, q->id, q->id_len, PH_OP_START});
+  ph_req *stop = find(h, &(query){q, q->id, q->id_len, PH_OP_STOP});
+  return !start || (stop && stop->op->order < start->op->order) ? stop : start;
+}
+
+void ph__order_begins(ph_hub *h, ph_req *q) {
   ph__order_remove(h, q);
-  if (!keeps_order(q->op) || PH_BROKEN(REQUEST_ORDER)) return;
-  for (ph_req *earlier; (earlier = find(h, &x));) ph__req_begin(h, earlier);
+  bool is_alone = q->op == h->requests.unindexed && ph_index_count(&h->requests.unbegun) == 0;
+  if (is_alone || !keeps_order(q->op) || PH_BROKEN(REQUEST_ORDER)) return;
+  for (ph_req *earlier; (earlier = find_earlier(h, q));) ph__req_begin(h, earlier);
 }
 
 bool ph__is_starting(ph_hub *h, const char *id, size_t n) {
   const ph_row *r = ph__row_find(h, id, n);
-  for (const ph_req *q = r ? r->reqs : NULL; q; q = q->next_of_row)
+  const ph_req *oldest = r && r->reqs ? r->reqs->line.oldest_start : NULL;
+  for (const ph_req *q = oldest; q; q = ph__next_start(q))
     if (ph__op_is_start(q->op)) return true;
-  return find(h, &(query){NULL, id, n, STARTS}) != NULL;
+  return find(h, &(query){NULL, id, n, PH_OP_START}) != NULL;
 }
 
 bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n) {
@@ -85,8 +119,6 @@ bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n) {
 }
 
 bool ph__is_stopping(ph_hub *h, const char *id, size_t n) {
-  const ph_row *r = ph__row_find(h, id, n);
-  for (const ph_req *q = r ? r->reqs : NULL; q; q = q->next_of_row)
-    if (q->op->kind == PH_OP_STOP && q->state != PH_STOP_DRAINING) return true;
-  return find(h, &(query){NULL, id, n, STOPS}) != NULL;
+  if (ph__line_has_stop_before(ph__row_find(h, id, n), UINT64_MAX)) return true;
+  return find(h, &(query){NULL, id, n, PH_OP_STOP}) != NULL;
 }

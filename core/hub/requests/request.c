@@ -1,4 +1,4 @@
-/* What starts and stops have in common at the node that asks. A request waits in the list of its
+/* What starts and stops have in common at the node that asks. A request waits in the line of its
  * row, passes through the directory (durable/backend/directory.h), and goes to the arbiter of its
  * id. It is repeated after every change of view and every few seconds, until it has a result. */
 #include "hub/internal.h"
@@ -12,26 +12,15 @@ void ph__req_enter(ph_req *q, unsigned state) {
   const ph_req_state *states = machine_of(q)->states;
   PH_ASSERTF(state == q->state || states[q->state].next >> state & 1, "request for %.*s: %s -> %s",
              (int)q->id_len, q->id, states[q->state].name, states[state].name);
+  bool was_queued = ph__req_is_queued(q);
   q->state = (uint8_t)state;
-}
-
-ph_req *ph__req_find(const ph_row *r, uint64_t counter) {
-  ph_req *q = r ? r->reqs : NULL;
-  while (q && ph__req_number(q).counter != counter) q = q->next_of_row;
-  return q;
+  if (q->row) q->row->reqs->line.unqueued += (uint32_t)was_queued - ph__req_is_queued(q);
 }
 
 /* ---- The beginning and the end */
 
-void ph__req_attach(ph_req *q, ph_row *r) {
-  q->row = r;
-  q->next_of_row = r->reqs;
-  r->reqs = q;
-}
-
 void ph__forget_unless_stopping(ph_hub *h, ph_row *r) {
-  for (const ph_req *q = r->reqs; q; q = q->next_of_row)
-    if (q->op->kind == PH_OP_STOP) return;
+  if (r->reqs && r->reqs->line.oldest_stop) return;
   while (r->live) ph__intent_drop(h, r, r->live);
 }
 
@@ -41,10 +30,7 @@ static void detach(ph_hub *h, ph_req *q) {
   q->filing = NULL;
   ph__fence_end(&q->reports);
   if (filing) h->directory->forget(h, filing, (ph_start_outcome)q->outcome);
-  ph_req **at = &r->reqs;
-  while (*at != q) at = &(*at)->next_of_row;
-  *at = q->next_of_row;
-  q->row = NULL;
+  ph__line_leave(q);
   if (ph__observes(h) && h->members.hellos == 0) ph__forget_unless_stopping(h, r);
   if (r != h->requests.looked || r->reqs) ph__row_dirty(h, r); /* others may have waited for it */
 }
@@ -167,12 +153,16 @@ void ph__req_result(ph_hub *h, const ph_answer *a) {
 
 void ph__req_row_changed(ph_hub *h, ph_row *r) {
   h->requests.looked = r;
-  for (ph_req *q = r->reqs, *next; q; q = next) {
-    next = q->next_of_row;
-    if (q->op->kind != PH_OP_STOP || q->state != PH_STOP_QUEUED)
+  for (ph_req *q = ph__line_last_affected(r), *next; q; q = next) {
+    next = ph__req_older(q);
+    if (q->op->kind != PH_OP_STOP || q->state != PH_STOP_QUEUED) {
       machine_of(q)->look(h, q);
-    else if (ph__stop_dequeue(h, q))
-      next = r->reqs; /* the stop may have ended other requests */
+      continue;
+    }
+    uint32_t count = r->reqs->line.count;
+    ph__stop_dequeue(h, q);
+    bool may_have_ended_next = !r->reqs || r->reqs->line.count != count;
+    if (may_have_ended_next) next = ph__line_last_affected(r);
   }
   h->requests.looked = NULL;
   ph__confirm_without_request(r);

@@ -145,8 +145,8 @@ static void file_or_ask(ph_hub *h, ph_req *q) {
 
 /* ---- The order of this node's requests */
 
-static bool is_earlier_start(const ph_req *q, const ph_req *stop) {
-  return ph__op_is_start(q->op) && q->op->order < stop->op->order;
+static bool is_earlier(const ph_req *q, const ph_req *stop) {
+  return q && q->op->order < stop->op->order;
 }
 
 /* True if the stop could overtake that start. A bound stop does not pass the arbiter, which keeps
@@ -160,18 +160,18 @@ static bool could_overtake(const ph_hub *h, const ph_req *start) {
   return !r->live || (!is_decided && ph__has_register(h, r));
 }
 
-bool ph__stop_dequeue(ph_hub *h, ph_req *stop) {
+void ph__stop_dequeue(ph_hub *h, ph_req *stop) {
   const ph_row *r = stop->row;
-  for (const ph_req *q = r->reqs; q; q = q->next_of_row)
-    if (is_earlier_start(q, stop) && could_overtake(h, q)) return false;
-  for (ph_req *q = r->reqs, *next; q; q = next) {
-    next = q->next_of_row;
-    if (is_earlier_start(q, stop) && q->state == PH_START_MEETING) ph__start_yield(h, q);
+  ph_req *oldest = r->reqs->line.oldest_start;
+  for (const ph_req *q = oldest; is_earlier(q, stop); q = ph__next_start(q))
+    if (ph__op_is_start(q->op) && could_overtake(h, q)) return;
+  for (ph_req *q = oldest, *next; is_earlier(q, stop); q = next) {
+    next = ph__next_start(q);
+    if (q->state == PH_START_MEETING) ph__start_yield(h, q);
   }
   if (r->facts) stop->node = r->facts->owner->node;
   if (r->facts && r->facts->next && ph__instances_where(h, stop)) ph__oom(h);
   file_or_ask(h, stop);
-  return true;
 }
 
 static void begin(ph_hub *h, ph_req *q) {
@@ -185,13 +185,13 @@ static void begin(ph_hub *h, ph_req *q) {
     finish(h, q, undoes ? PH_ENOTFOUND : PH_ENOMEM);
     return;
   }
-  ph__req_attach(q, r);
+  ph__line_join(q, r);
   if (undoes) {
     file_or_ask(h, q);
     return;
   }
   ph__req_enter(q, PH_STOP_QUEUED);
-  (void)ph__stop_dequeue(h, q);
+  ph__stop_dequeue(h, q);
 }
 
 /* ---- Answers of the arbiter */

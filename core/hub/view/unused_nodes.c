@@ -13,7 +13,7 @@ static void use_row(ph_sys *s, const ph_row *r) {
     s->nodes[in->num.node]->used = s->nodes[in->writer]->used = true;
   for (const ph_ended *e = r->ended; e; e = e->next) s->nodes[e->num.node]->used = true;
   if (r->stopped) s->nodes[r->stopped->num.node]->used = true;
-  for (const ph_req *q = r->reqs; q; q = q->next_of_row) s->nodes[q->target.node]->used = true;
+  for (const ph_req *q = r->reqs; q; q = ph__req_older(q)) s->nodes[q->target.node]->used = true;
   for (const ph_fact *f = r->facts; f; f = f->next) s->nodes[f->num.node]->used = true;
   for (const ph_fact *f = r->passes; f; f = f->next) s->nodes[f->num.node]->used = true;
 }
