@@ -1,10 +1,23 @@
 #include "hub/host/find.h"
-#include "hub/internal.h"
+#include "hub/registry/sorted.h"
 
-enum { WORK_OF_LOAD = 50, BYTES_PER_WORK = 64 };
+enum { WORK_OF_SLICE = 2000, WORK_OF_LOAD = 50, BYTES_PER_WORK = 64 };
 
-unsigned ph_hub_part_of(ph_key id) {
-  return (unsigned)ph__bucket(ph_ring_hash(id.p, id.n));
+typedef struct slice {
+  ph_hub *hub;
+  const ph_scan_range *range;
+  ph_scan *scan;
+  size_t work, most_work;
+  ph_key reached;
+  int err;
+} slice;
+
+static unsigned group_of(uint64_t hash) {
+  return (unsigned)ph__bucket(hash) / (PH_BUCKETS / PH_SCAN_GROUPS);
+}
+
+unsigned ph_hub_scan_group(ph_key id) {
+  return group_of(ph_ring_hash(id.p, id.n));
 }
 
 ph_scan_roster ph_hub_scan_roster(const ph_hub *h) {
@@ -73,59 +86,85 @@ static bool has_whole_pair(const ph_hub *h, const ph_copy *c) {
   return stays(h, c->epoch.owner) && (!c->epoch.second || stays(h, c->epoch.second));
 }
 
-static int cache_fields(ph_hub *h, ph_copy *c, ph_scan *scan) {
+static int cache_fields(ph_hub *h, ph_copy *c, size_t *work) {
   if (c->has_fields) return 0;
   int err = ph__copy_cache_fields(h, c);
-  scan->work += WORK_OF_LOAD + (c->state ? c->state->len / BYTES_PER_WORK : 0);
+  *work += WORK_OF_LOAD + (c->state ? c->state->len / BYTES_PER_WORK : 0);
   return err;
 }
 
 /* An actor that is neither read nor deferred makes the checksums differ, so the caller asks again.
  */
-static int scan_actor(ph_hub *h, const ph_row *r, ph_checksum sum, ph_scan *scan) {
-  ph_key name = {r->id + scan->type.n + 1, r->id_len - scan->type.n - 1};
+static int scan_actor(slice *x, const ph_row *r, ph_checksum sum) {
+  ph_hub *h = x->hub;
+  ph_scan *scan = x->scan;
+  unsigned group = group_of(r->hash);
+  bool defers_all = scan->groups[group].method == PH_SCAN_DEFER;
+  ph_key name = {r->id + x->range->type.n + 1, r->id_len - x->range->type.n - 1};
   ph_saver *s = ph__saver_of(r->child);
   ph_copy *c;
   bool awaits_turn = s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant;
   if (awaits_turn && !ph__is_ruined(r->reg)) { /* see pacing.c */
-    c = scan->defers_all ? NULL : unclaimed_sleeper(h, r);
-    if (!c && !scan->defers_all) ph__writer_promote(h, r->reg->writer, PH_JOB_SOUGHT);
+    c = defers_all ? NULL : unclaimed_sleeper(h, r);
+    if (!c && !defers_all) ph__writer_promote(h, r->reg->writer, PH_JOB_SOUGHT);
     if (!c) return 0;
     if (has_whole_pair(h, c)) ph__pacing_pause(h);
-  } else if (scan->defers_all || !s || !ph__is_committed_under_highest_claim(&s->handle)) {
+  } else if (defers_all || !s || !ph__is_committed_under_highest_claim(&s->handle)) {
     return scan->defer(scan, name, sum);
   } else {
     c = ph__own_copy(r->reg);
   }
-  int err = cache_fields(h, c, scan);
+  int err = cache_fields(h, c, &x->work);
   if (err) return err == PH_ENOMEM ? err : 0;
-  add(&scan->read, sum);
+  add(&scan->groups[group].read, sum);
   if (!c->fields) return 0;
-  scan->work += c->fields->len / BYTES_PER_WORK;
-  return scan->visit(scan, name, c->fields);
+  x->work += c->fields->len / BYTES_PER_WORK;
+  return scan->visit(scan, group, name, c->fields);
 }
 
 /* Other children may have such ids too. Those with a register are counted, because a node that
  * knows only the claims cannot tell them from actors. */
-static int scan_row(ph_hub *h, const ph_row *r, ph_scan *scan) {
-  bool is_live_actor = r->live && is_actor(r->live->spec, scan->type);
+static int scan_row(slice *x, const ph_row *r) {
+  ph_scan_group *group = &x->scan->groups[group_of(r->hash)];
+  if (group->method == PH_SCAN_SKIP) return 0;
+  bool is_live_actor = r->live && is_actor(r->live->spec, x->range->type);
   if (!is_live_actor && !ph__has_claims(r)) return 0;
   ph_checksum sum = checksum_of(r);
-  add(&scan->known, sum);
+  add(&group->known, sum);
   bool is_sole_holder = r->child && r->live && !r->live->next && r->facts && !r->facts->next;
   if (!is_sole_holder) return 0;
-  if (is_live_actor) return scan_actor(h, r, sum, scan);
-  add(&scan->read, sum);
+  if (is_live_actor) return scan_actor(x, r, sum);
+  add(&group->read, sum);
   return 0;
 }
 
-int ph_hub_scan(ph_hub *h, unsigned part, ph_scan *scan) {
-  PH_ASSERT(part < PH_HUB_PARTS);
+static bool visit_row(void *ctx, const ph_row *r) {
+  slice *x = ctx;
+  if (ph__sorted_compare(r, x->range->last) > 0) return false;
+  if (x->scan && has_prefix(r, x->range->type)) x->err = scan_row(x, r);
+  if (++x->work < x->most_work) return !x->err;
+  x->reached = (ph_key){r->id, r->id_len};
+  return false;
+}
+
+int ph_hub_scan(ph_hub *h, const ph_scan_range *range, ph_scan *scan, ph_key *reached) {
   if (!can_answer(h)) return PH_EBUSY;
-  PH_EACH(const ph_row, r, &h->registry.buckets[part], bucket) {
-    scan->work++;
-    int err = has_prefix(r, scan->type) ? scan_row(h, r, scan) : 0;
-    if (err) return err;
-  }
+  int err = ph__sorted_build(h);
+  *reached = range->after;
+  scan->work = 0;
+  if (err) return err == PH_EAGAIN ? 0 : err;
+  slice x = {.hub = h, .range = range, .scan = scan, .most_work = WORK_OF_SLICE};
+  ph__sorted_walk(h, range->after, visit_row, &x);
+  *reached = x.reached;
+  scan->work = x.work;
+  return x.err;
+}
+
+int ph_hub_scan_ahead(ph_hub *h, const ph_scan_range *range, size_t count, ph_key *id) {
+  int err = ph__sorted_build(h);
+  if (err) return err;
+  slice x = {.hub = h, .range = range, .most_work = count};
+  ph__sorted_walk(h, range->after, visit_row, &x);
+  *id = x.reached;
   return 0;
 }

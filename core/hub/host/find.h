@@ -13,21 +13,44 @@ typedef struct ph_checksum { /* of a set of children: sums of hashes, modulo 2^6
   uint64_t epochs; /* of each id together with the epoch of its highest claim */
 } ph_checksum;
 
+enum { PH_SCAN_GROUPS = 256 }; /* ids fall into these by their hash */
+
+typedef enum ph_scan_method {
+  PH_SCAN_SKIP,
+  PH_SCAN_COPIES,
+  PH_SCAN_DEFER /* Every actor on this node goes to `defer`. */
+} ph_scan_method;
+
+typedef struct ph_scan_group {
+  ph_scan_method method;
+  ph_checksum known, read;
+} ph_scan_group;
+
+/* The children of a type whose ids sort after `after`, and not after `last`. */
+typedef struct ph_scan_range {
+  ph_key type, after, last;
+} ph_scan_range;
+
 typedef struct ph_scan {
-  ph_key type;
-  bool defers_all; /* Every actor on this node goes to `defer`. */
   /* An actor with a committed state. `fields` is from ph_fields_pack, and is borrowed. */
-  int (*visit)(struct ph_scan *scan, ph_key name, ph_bytes *fields);
+  int (*visit)(struct ph_scan *scan, unsigned group, ph_key name, ph_bytes *fields);
   /* An actor whose state only ph_hub_read_state can tell. The host then adds `sum` to `read`. */
   int (*defer)(struct ph_scan *scan, ph_key name, ph_checksum sum);
-  ph_checksum known, read;
-  size_t work; /* in units of one visit to a row */
+  ph_scan_group groups[PH_SCAN_GROUPS];
+  size_t work; /* of the last call, in units of one visit to a row */
 } ph_scan;
 
-/* Scans one of the PH_HUB_PARTS, and adds to the last three fields. Wakes no child. PH_EBUSY: this
- * node may not know of all children. Also PH_ENOMEM, and the errors of the callbacks. */
-int ph_hub_scan(ph_hub *h, unsigned part, ph_scan *scan) PH_MUST_CHECK;
-unsigned ph_hub_part_of(ph_key id);
+/* Scans the beginning of a range for a bounded time, and adds to the sums of the groups. Wakes no
+ * child. The next call continues after `*reached`, which is borrowed, and whose `p` is NULL at the
+ * end. PH_EBUSY: this node may not know of all children. Also PH_ENOMEM, and the errors of the
+ * callbacks. */
+int ph_hub_scan(ph_hub *h, const ph_scan_range *range, ph_scan *scan,
+                ph_key *reached) PH_MUST_CHECK;
+/* The id of the count-th row of the range, borrowed. Its `p` is NULL if the range has fewer rows.
+ * PH_EAGAIN: call again. PH_ENOMEM */
+int ph_hub_scan_ahead(ph_hub *h, const ph_scan_range *range, size_t count,
+                      ph_key *id) PH_MUST_CHECK;
+unsigned ph_hub_scan_group(ph_key id);
 
 typedef struct ph_scan_roster {
   uint64_t id; /* of the cluster and its roster */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "hub/registry/sorted.h"
 
 enum { FIRST_OWNERS = 8, FAR_AHEAD_MS = 24 * 3600 * 1000 };
 
@@ -120,6 +121,7 @@ ph_row *ph__row_get(ph_hub *h, const char *id, size_t n) {
   r->id_len = (uint16_t)n;
   ph_list_push(&h->registry.buckets[ph__bucket(hash)], &r->bucket);
   ph_list_init(&r->undecided);
+  if (h->registry.sorted_buckets) ph__sorted_add(h, r);
   return r;
 }
 
@@ -129,6 +131,7 @@ void ph__row_release(ph_hub *h, ph_row *r) {
     return;
   ph_index_remove(&h->registry.rows, slot_of(h, r->hash), spot_of(r));
   ph_list_remove(&r->bucket);
+  if (h->registry.sorted_buckets) ph__sorted_remove(h, r);
   spot_free(h, spot_of(r));
 }
 
@@ -557,6 +560,7 @@ void ph__registry_forget(ph_hub *h) {
 }
 
 void ph__registry_end(ph_hub *h) {
+  ph__sorted_drop(h);
   for (size_t b = 0; b < PH_BUCKETS; b++)
     for (ph_row *r; (r = PH_FIRST(ph_row, &h->registry.buckets[b], bucket));) {
       h->registry.dirty = NULL; /* the row before may have been the last one, and is freed */

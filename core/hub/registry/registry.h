@@ -250,7 +250,7 @@ struct ph_row {
   ph_child *child;       /* local */
   ph_bytes *format_1;    /* stored states that have yet to be imported: durable/store/format_1.h */
   struct ph_reg *reg;    /* NULL: this node knows of no register of it */
-  struct ph_req *reqs;   /* local requests that wait for this row */
+  struct ph_req *reqs;   /* the newest local request that waits for this row */
   ph_ended *ended;
   ph_stopped *stopped; /* NULL: it is no static child, or was not stopped */
   ph_fact *passes;     /* PASSED, of the nodes that could not start it, or have it by choice */
@@ -299,7 +299,9 @@ typedef struct ph_registry {
   ph_member **owners;           /* by node index: good for nodes that have facts */
   uint32_t owner_cap;
   size_t live_count;
-  ph_list buckets[PH_BUCKETS]; /* ph_row.bucket: all rows, by their hash */
+  ph_list buckets[PH_BUCKETS];  /* ph_row.bucket: all rows, by their hash */
+  struct ph_sorted_row *sorted; /* the rows of the first `sorted_buckets`, by id: see sorted.h */
+  size_t sorted_buckets;
   uint64_t digest[PH_BUCKETS], top;
   uint8_t filling[PH_BUCKETS / 8]; /* buckets that were empty when a round of synchronisation
                                       began that has yet to be answered */

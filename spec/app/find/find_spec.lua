@@ -237,7 +237,7 @@ describe("the rounds of a find", function()
     local cluster <close> = testing.cluster { nodes = 1, setup = { "spec.app.support.items", "start", { {} } } }
     cluster[1]:run(items.put, numbered(600))
     assert.is_true(cluster[1]:run(function()
-      local page, calls = require "phub.app.find.task".spawn(_G.Item.find, { limit = 1 }), 0
+      local page, calls = require "phub.app.find.task".spawn(_G.Item.find, { order = "a", limit = 1 }), 0
       while not page:is_done() do calls = calls + assert(_G.Item("i1"):run "return 1") end
       return calls
     end) >= 5)

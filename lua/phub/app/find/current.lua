@@ -10,9 +10,12 @@ local order = require "phub.app.find.order"
 local pages = require "phub.app.find.pages"
 local program = require "phub.internal.program"
 local query = require "phub.app.find.query"
+local ranges = require "phub.app.find.ranges"
 local states = require "phub.app.find.states"
 
 local current = {}
+
+local derive = query.derive
 
 local AT_ONCE = 256 -- states that are read together
 local LATE = "the find could not read all older states in time: run phub state migrate %s"
@@ -35,16 +38,6 @@ Judgement.__index = Judgement
 ---@field is_exact? boolean  its rows match, and have to be read only for the values that they lack
 ---@field lacking? string  only rows without this field count. Nodes of 0.9.0 also send the others
 ---@field is_ordered boolean  its stored fields sort the rows as the code would
-
----@param plan phub.find.plan
----@param changes table
----@return phub.find.plan
-local function derive(plan, changes)
-  local copy = {}
-  for key, value in pairs(plan) do copy[key] = value end
-  for key, value in pairs(changes) do copy[key] = value end
-  return copy
-end
 
 -- ---- Candidates
 
@@ -228,13 +221,13 @@ local function uses_fields(plan)
   return not plan.is_count and (not plan.select or plan.select[1] ~= nil)
 end
 
----@param fetch phub.find.fetch  by the stored fields
+---@param def phub.actor.definition
+---@param fetch phub.find.fetch
 ---@param plan phub.find.plan
 ---@param deadline number
+---@param skips_older? boolean  the result is `older_state` if there are states to convert
 ---@return phub.find.result?, phub.error?
-function current.find(fetch, plan, deadline)
-  local def = in_use.actor_types[plan.type]
-  if not def or plan.is_stored or plan.below_version or not uses_fields(plan) then return fetch(plan) end
+local function judge_plan(def, fetch, plan, deadline, skips_older)
   local self = setmetatable({ def = def, plan = plan, fetch = fetch, deadline = deadline,
     shown = shown_names(def, plan), is_judged = {}, rows = {}, total = 0 }, Judgement)
   local defaulted = defaulted_fields(def, plan)
@@ -244,10 +237,46 @@ function current.find(fetch, plan, deadline)
   end
   local converts = def.migrate_state and def.state_version > (plan.min_version or 1)
   local result, err = self:finish(converts and def.state_version or plan.min_version)
-  if not (converts and err and err.code == "older_state") then return result, err end
+  if skips_older or not (converts and err and err.code == "older_state") then return result, err end
   err = self:drain_older()
   if err then return nil, err end
   return self:finish(plan.min_version)
+end
+
+--- A source with few candidates would search up to the last actor for each page. So all sources get the same range.
+---@param def phub.actor.definition
+---@param fetch phub.find.fetch
+---@param plan phub.find.plan
+---@param deadline number
+---@return phub.find.row[]?, phub.error?
+local function judge_in_ranges(def, fetch, plan, deadline)
+  local function name_ahead(rest, count)
+    local rows, err = fetch { type = plan.type, conditions = {}, select = {}, is_descending = false, after = rest.after,
+      limit = math.min(count, query.MOST_ROWS), reach = count, lists_ruined = true }
+    return rows and rows[1] and rows[#rows].name, err
+  end
+  local function fetch_range(part)
+    local rows, err = fetch(part)
+    while rows and rows[1] and order.is_beyond_last(part, rows[#rows].name) do rows[#rows] = nil end
+    return rows, err
+  end
+  return ranges.read(plan, name_ahead, function(part) return judge_plan(def, fetch_range, part, deadline) end)
+end
+
+---@param fetch phub.find.fetch  by the stored fields
+---@param plan phub.find.plan
+---@param deadline number
+---@return phub.find.result?, phub.error?
+function current.find(fetch, plan, deadline)
+  local def = in_use.actor_types[plan.type]
+  if not def or plan.is_stored or plan.below_version or not uses_fields(plan) then return fetch(plan) end
+  local continues_by_name = plan.after and not plan.order
+  if not continues_by_name then return judge_plan(def, fetch, plan, deadline) end
+  if not next(defaulted_fields(def, plan)) then
+    local result, err = judge_plan(def, fetch, plan, deadline, true)
+    if not (err and err.code == "older_state") then return result, err end
+  end
+  return judge_in_ranges(def, fetch, plan, deadline)
 end
 
 return current

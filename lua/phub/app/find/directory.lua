@@ -1,13 +1,16 @@
 -- Finds in a hub without a database: asks all members in rounds, until each group of ids is proven, and merges the rows
--- or the counts.
+-- or the counts. A page by name covers only the ranges of names that it needs.
 local ask = require "phub.peer.ask"
 local checksums = require "phub.app.find.checksums"
 local core = require "phub.core"
 local query = require "phub.app.find.query"
+local ranges = require "phub.app.find.ranges"
 local scan = require "phub.app.find.scan"
 local task = require "phub.app.find.task"
 
 local directory = {}
+
+local NO_RANGES = "a member cannot scan a range of names"
 
 ---@class phub.find.search
 ---@field plan phub.find.plan
@@ -114,7 +117,7 @@ end
 ---@param plan phub.find.plan
 ---@param deadline number
 ---@return phub.find.result?, phub.error?
-function directory.find(hub_id, plan, deadline)
+local function search_in_rounds(hub_id, plan, deadline)
   local search = { plan = plan, open = {}, proven = {}, rounds = {} }
   for group = 1, scan.GROUPS do search.open[group] = "scan" end
   return task.retry(deadline, function()
@@ -122,6 +125,7 @@ function directory.find(hub_id, plan, deadline)
     local answers, err = ask_members(hub_id, search, deadline)
     if not answers then return nil, err end
     for _, answer in ipairs(answers) do
+      if plan.is_ranged and not answer.is_ranged then return nil, core.error("not_supported", NO_RANGES) end
       if answer.oldest < (plan.min_version or 0) then return query.refuse_older(plan) end
     end
     prove_groups(search, answers)
@@ -131,6 +135,32 @@ function directory.find(hub_id, plan, deadline)
     end
     return nil, core.error("timeout", "some actors could not be read in time: see phub status")
   end)
+end
+
+--- A first page with the caller's `min_version` has to see the versions of all actors.
+---@param plan phub.find.plan
+---@return boolean
+local function may_scan_ranges(plan)
+  if plan.order or plan.is_count then return false end
+  return plan.after ~= nil or not plan.min_version or plan.lists_ruined == true
+end
+
+---@param hub_id string
+---@param plan phub.find.plan
+---@param deadline number
+---@return phub.find.result?, phub.error?
+function directory.find(hub_id, plan, deadline)
+  if not may_scan_ranges(plan) then return search_in_rounds(hub_id, plan, deadline) end
+  local ranged = query.derive(plan, { is_ranged = true })
+  local function name_ahead(part, count) return scan.name_ahead(hub_id, part, count) end
+  if plan.reach then
+    local name, err = name_ahead(ranged, plan.reach)
+    if err then return nil, err end
+    return { name and { name = name, fields = {} } }
+  end
+  local rows, err = ranges.read(ranged, name_ahead, function(part) return search_in_rounds(hub_id, part, deadline) end)
+  if err and err.message == NO_RANGES then return search_in_rounds(hub_id, plan, deadline) end
+  return rows, err
 end
 
 return directory

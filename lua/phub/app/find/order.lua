@@ -43,6 +43,11 @@ function order.follows_cursor(plan, row)
   return not plan.after or order.is_before(plan, plan.after, order.position(plan, row))
 end
 
+---@param plan phub.find.plan
+---@param name string
+---@return boolean
+function order.is_beyond_last(plan, name) return plan.last ~= nil and is_text_less(plan.last, name) end
+
 ---@param condition phub.find.condition
 ---@param value? phub.find.value
 ---@return boolean

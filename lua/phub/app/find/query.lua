@@ -45,6 +45,9 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field limit integer  one more than the page has
 ---@field is_count? true  the result is the number of matches instead of rows
 ---@field after? phub.find.position
+---@field last? string  by name: the page ends with this name at the latest. Nodes of 0.9.0 ignore it
+---@field reach? integer  asks for about the reach-th name after the cursor, as the last row. Nodes of 0.9.0 ignore it
+---@field is_ranged? true  a node scans only the names between `after` and `last`
 ---@field min_version? integer
 ---@field below_version? integer  only older states match
 ---@field is_stored? true  judges the stored fields, whatever the code would make of them
@@ -153,6 +156,17 @@ function query.plan(type_name, given)
     min_version = given.min_version and math.floor(given.min_version),
     lists_ruined = not field and not given.min_version,
   }
+end
+
+--- A copy of the plan with some changes.
+---@param plan phub.find.plan
+---@param changes table
+---@return phub.find.plan
+function query.derive(plan, changes)
+  local copy = {}
+  for key, value in pairs(plan) do copy[key] = value end
+  for key, value in pairs(changes) do copy[key] = value end
+  return copy
 end
 
 --- The plan that counts the rows of all pages of `plan`.

@@ -5,9 +5,7 @@ local task = require "phub.app.find.task"
 
 local scan = { GROUPS = 256 }
 
-local PARTS_PER_GROUP = 4 -- of the registry's PH_HUB_PARTS
-local SLICE = 2000        -- of ph_scan.work, before other processes run
-local READS = 64          -- ordinary reads that are under way at once
+local READS = 64 -- ordinary reads that are under way at once
 local READ_MS = 1000
 
 ---@class phub.find.sums  by group
@@ -20,6 +18,7 @@ local READ_MS = 1000
 ---@field ruined? table<string, phub.error>  by name. They count as read: see `lists_ruined` of the plan
 ---@field ids phub.find.sums
 ---@field epochs phub.find.sums
+---@field is_ranged? true  as in the plan. Nodes of 0.9.0 ignore that, and scan all actors
 ---@field oldest integer  the lowest version that the node has read
 ---@field roster integer
 ---@field roster_size integer
@@ -31,7 +30,32 @@ local READ_MS = 1000
 ---@param plan phub.find.plan
 ---@param name string
 ---@return integer
-function scan.group_of(plan, name) return core.find_part(plan.type .. ":" .. name) // PARTS_PER_GROUP + 1 end
+function scan.group_of(plan, name) return core.find_group(plan.type .. ":" .. name) end
+
+--- The ids to scan: those after the first result, up to the second.
+---@param plan phub.find.plan
+---@return string, string
+local function ids_of(plan)
+  local prefix = plan.type .. ":"
+  local after = plan.is_ranged and plan.after and plan.after.name or ""
+  return prefix .. after, plan.is_ranged and plan.last and prefix .. plan.last or plan.type .. ";"
+end
+
+--- The name of about the count-th actor after the plan's cursor, by this node's registry.
+---@param hub_id string
+---@param plan phub.find.plan  with `is_ranged`
+---@param count integer
+---@return string?  nil if the plan's range ends before
+---@return phub.error?
+function scan.name_ahead(hub_id, plan, count)
+  local after, last = ids_of(plan)
+  while true do
+    local id, err = core.find_ahead(hub_id, plan.type, after, last, count)
+    if not id or id == last then return nil, err end
+    if id ~= true then return id:sub(#plan.type + 2) end
+    core.yield()
+  end
+end
 
 --- Reads actors as `phub state get` does. One that cannot be read is missing from the sums.
 ---@param hub_id string
@@ -73,29 +97,23 @@ end
 ---@return phub.find.answer?, phub.error?
 function scan.here(hub_id, plan, groups, ms)
   local selection <close> = query.selection(plan)
-  local ids, epochs = { known = {}, read = {} }, { known = {}, read = {} }
-  local answer, deferred, deadline, spent = { ids = ids, epochs = epochs }, {}, core.now() + ms, 0
-  answer.counts = plan.is_count and {}
+  local answer, deferred, deadline = { is_ranged = plan.is_ranged }, {}, core.now() + ms
   answer.ruined = plan.lists_ruined and {} or nil
   answer.roster, answer.roster_size, answer.is_voter = core.find_roster(hub_id)
-  for group, method in pairs(groups) do
-    local known_ids, known_epochs, read_ids, read_epochs = 0, 0, 0, 0
-    local before = selection:total()
-    for part = (group - 1) * PARTS_PER_GROUP, group * PARTS_PER_GROUP - 1 do
-      local work, a, b, c, d = selection:scan(hub_id, plan.type, part, method == "read", deferred)
-      if not work then return nil, a end
-      known_ids, known_epochs, read_ids, read_epochs = known_ids + a, known_epochs + b, read_ids + c, read_epochs + d
-      spent = spent + work
-      if spent >= SLICE then
-        if task.left(deadline) == 0 then return nil, core.error("timeout", "the scan has not ended in time") end
-        spent = 0
-        core.yield()
-      end
-    end
-    if answer.counts then answer.counts[group] = selection:total() - before end
-    ids.known[group], ids.read[group] = known_ids, read_ids
-    epochs.known[group], epochs.read[group] = known_epochs, read_epochs
+  selection:begin_scan(groups)
+  local after, last = ids_of(plan)
+  while true do
+    local work, reached = selection:scan(hub_id, plan.type, after, last, deferred)
+    if not work then return nil, reached end
+    if not reached then break end
+    if task.left(deadline) == 0 then return nil, core.error("timeout", "the scan has not ended in time") end
+    after = reached
+    core.yield()
   end
+  local known_ids, known_epochs, read_ids, read_epochs, counts = selection:sums()
+  answer.ids = { known = known_ids, read = read_ids }
+  answer.epochs = { known = known_epochs, read = read_epochs }
+  answer.counts = plan.is_count and counts
   if core.find_roster(hub_id) ~= answer.roster then return nil, core.error("busy", "the roster has changed") end
   local err = read_deferred(hub_id, plan, selection, deferred, answer, deadline)
   if err then return nil, err end

@@ -108,9 +108,12 @@ local function select_page(statement, plan, of_type)
     after[#after + 1] = bind(statement, plan.type .. ":" .. plan.after.name, "bytea")
     tests[#tests + 1] = row(table.unpack(order)) .. (plan.is_descending and " < " or " > ") .. row(table.unpack(after))
   end
+  if plan.last then tests[#tests + 1] = "id <= " .. bind(statement, plan.type .. ":" .. plan.last, "bytea") end
   local direction = plan.is_descending and " desc" or ""
+  local limit = plan.reach and "1 offset " .. bind(statement, plan.reach - 1, "bigint") or
+    bind(statement, plan.limit, "bigint")
   return ("select id, fields from phub.fields where %s order by %s limit %s"):format(table.concat(tests, " and "),
-    table.concat(order, direction .. ", ") .. direction, bind(statement, plan.limit, "bigint"))
+    table.concat(order, direction .. ", ") .. direction, limit)
 end
 
 ---@param hub integer

@@ -11,6 +11,7 @@
 typedef struct finder {
   lph_selection selection;
   ph_scan scan;
+  uint64_t counts[PH_SCAN_GROUPS]; /* with a limit of 0: the matches that the scan has visited */
   ph_buf deferred; /* packed: { name, sum of the id, sum of the epoch } for each actor */
 } finder;
 
@@ -95,8 +96,12 @@ static int selection_total(lua_State *L) {
 
 /* ---- Scans */
 
-static int visit(ph_scan *scan, ph_key name, ph_bytes *fields) {
-  return lph_selection_offer(&PH_CONTAINER(scan, finder, scan)->selection, name, fields);
+static int visit(ph_scan *scan, unsigned group, ph_key name, ph_bytes *fields) {
+  finder *f = PH_CONTAINER(scan, finder, scan);
+  uint64_t before = f->selection.total;
+  int err = lph_selection_offer(&f->selection, name, fields);
+  f->counts[group] += f->selection.total - before;
+  return err;
 }
 
 static int defer(ph_scan *scan, ph_key name, ph_checksum sum) {
@@ -108,34 +113,92 @@ static int defer(ph_scan *scan, ph_key name, ph_checksum sum) {
   return deferred->oom ? PH_ENOMEM : 0;
 }
 
-/* selection:scan(hub, type, part, defers_all, list) -> work and the four sums of ph_scan, or nil,
- * err. Appends the deferred actors to the list. */
+/* selection:begin_scan({ [group] = "scan" or "read" }) */
+static int selection_begin_scan(lua_State *L) {
+  finder *f = check_finder(L);
+  luaL_checktype(L, 2, LUA_TTABLE);
+  f->scan.visit = visit;
+  f->scan.defer = defer;
+  for (int i = 0; i < PH_SCAN_GROUPS; i++) {
+    ph_scan_method method = PH_SCAN_SKIP;
+    if (lua_rawgeti(L, 2, i + 1) == LUA_TSTRING)
+      method = strcmp(lua_tostring(L, -1), "read") == 0 ? PH_SCAN_DEFER : PH_SCAN_COPIES;
+    lua_pop(L, 1);
+    f->scan.groups[i] = (ph_scan_group){.method = method};
+    f->counts[i] = 0;
+  }
+  return 0;
+}
+
+/* A type and two ids, from the argument `first` on. */
+static ph_scan_range check_range(lua_State *L, int first) {
+  return (ph_scan_range){check_key(L, first), check_key(L, first + 1), check_key(L, first + 2)};
+}
+
+static int push_id_or_false(lua_State *L, ph_key id) {
+  if (id.p)
+    lua_pushlstring(L, id.p, id.n);
+  else
+    lua_pushboolean(L, false);
+  return 1;
+}
+
+/* selection:scan(hub, type, after, last, list) -> the work, and the id after which to continue, or
+ * false at the end; or nil, err. Appends the deferred actors to the list. */
 static int selection_scan(lua_State *L) {
-  enum { HUB = 2, TYPE, PART, DEFERS_ALL, LIST };
+  enum { HUB = 2, RANGE, LIST = RANGE + 3 };
   lph_ctx *ctx = lph_get(L);
   finder *f = check_finder(L);
-  ph_scan *scan = &f->scan;
-  lua_Integer part = luaL_checkinteger(L, PART);
-  luaL_argcheck(L, part >= 0 && part < PH_HUB_PARTS, PART, "no such part");
+  ph_scan_range range = check_range(L, RANGE);
+  luaL_argcheck(L, f->scan.visit, 1, "no scan has begun");
   luaL_checktype(L, LIST, LUA_TTABLE);
-  *scan = (ph_scan){.type = check_key(L, TYPE),
-                    .defers_all = lua_toboolean(L, DEFERS_ALL),
-                    .visit = visit,
-                    .defer = defer};
   ph_buf_reset(&f->deferred);
   const lph_hub *hub = lph_hub_arg(L, ctx, HUB);
-  int err = hub ? ph_hub_scan(hub->h, (unsigned)part, scan) : PH_ENOTALIVE;
-  if (!err) err = lph_unpack_each(ctx, L, LIST, &f->deferred);
+  ph_key reached;
+  int err = hub ? ph_hub_scan(hub->h, &range, &f->scan, &reached) : PH_ENOTALIVE;
   if (err) return lph_error(L, err, NULL);
-  lua_pushinteger(L, (lua_Integer)scan->work);
-  lua_pushinteger(L, (lua_Integer)scan->known.ids);
-  lua_pushinteger(L, (lua_Integer)scan->known.epochs);
-  lua_pushinteger(L, (lua_Integer)scan->read.ids);
-  lua_pushinteger(L, (lua_Integer)scan->read.epochs);
-  return 5;
+  lua_pushinteger(L, (lua_Integer)f->scan.work);
+  push_id_or_false(L, reached);
+  err = lph_unpack_each(ctx, L, LIST, &f->deferred);
+  return err ? lph_error(L, err, NULL) : 2;
+}
+
+/* selection:sums() -> five lists by group: the known ids and epochs, the read ids and epochs, and
+ * the counts */
+static int selection_sums(lua_State *L) {
+  enum { LISTS = 5 };
+  const finder *f = check_finder(L);
+  luaL_argcheck(L, f->scan.visit, 1, "no scan has begun");
+  lua_settop(L, 1);
+  for (int list = 0; list < LISTS; list++) lua_createtable(L, PH_SCAN_GROUPS, 0);
+  for (int i = 0; i < PH_SCAN_GROUPS; i++) {
+    const ph_scan_group *g = &f->scan.groups[i];
+    uint64_t sums[LISTS] = {g->known.ids, g->known.epochs, g->read.ids, g->read.epochs,
+                            f->counts[i]};
+    for (int list = 0; list < LISTS && g->method != PH_SCAN_SKIP; list++) {
+      lua_pushinteger(L, (lua_Integer)sums[list]);
+      lua_rawseti(L, 2 + list, i + 1);
+    }
+  }
+  return LISTS;
 }
 
 /* ---- Functions */
+
+/* find_ahead(hub, type, after, last, count) -> the id of the count-th row of that range, or false;
+ * true if the call has to be repeated; or nil, err */
+static int find_ahead(lua_State *L) {
+  ph_scan_range range = check_range(L, 2);
+  lua_Integer count = luaL_checkinteger(L, 5);
+  luaL_argcheck(L, count > 0, 5, "a positive count expected");
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  ph_key id;
+  int err = hub ? ph_hub_scan_ahead(hub->h, &range, (size_t)count, &id) : PH_ENOTALIVE;
+  if (!err) return push_id_or_false(L, id);
+  if (err != PH_EAGAIN) return lph_error(L, err, NULL);
+  lua_pushboolean(L, true);
+  return 1;
+}
 
 /* find_selection(packed query) -> an empty selection */
 static int find_selection(lua_State *L) {
@@ -143,6 +206,7 @@ static int find_selection(lua_State *L) {
   ph_key query = check_key(L, 1);
   finder *f = lua_newuserdatauv(L, sizeof *f, 1);
   f->selection.matches = NULL;
+  f->scan.visit = NULL;
   ph_buf_init(&f->deferred, env);
   luaL_setmetatable(L, SELECTION);
   lua_pushvalue(L, 1);
@@ -151,9 +215,9 @@ static int find_selection(lua_State *L) {
   return err ? lph_raise(L, err, NULL) : 1;
 }
 
-/* find_part(child id) -> its part of the registry */
-static int find_part(lua_State *L) {
-  lua_pushinteger(L, ph_hub_part_of(check_key(L, 1)));
+/* find_group(child id) -> its group, from 1 */
+static int find_group(lua_State *L) {
+  lua_pushinteger(L, ph_hub_scan_group(check_key(L, 1)) + 1);
   return 1;
 }
 
@@ -171,13 +235,21 @@ static int find_json(lua_State *L) {
 
 void lph_open_find(lph_ctx *ctx, lua_State *L) {
   static const luaL_Reg functions[] = {{"find_selection", find_selection},
-                                       {"find_part", find_part},
+                                       {"find_group", find_group},
+                                       {"find_ahead", find_ahead},
                                        {"find_json", find_json},
                                        {NULL, NULL}};
-  static const luaL_Reg methods[] = {
-      {"offer", selection_offer},   {"ends_by", selection_ends_by}, {"row", selection_row},
-      {"oldest", selection_oldest}, {"scan", selection_scan},       {"__close", selection_close},
-      {"total", selection_total},   {"__gc", selection_close},      {NULL, NULL}};
+  static const luaL_Reg methods[] = {{"offer", selection_offer},
+                                     {"ends_by", selection_ends_by},
+                                     {"row", selection_row},
+                                     {"oldest", selection_oldest},
+                                     {"scan", selection_scan},
+                                     {"__close", selection_close},
+                                     {"begin_scan", selection_begin_scan},
+                                     {"sums", selection_sums},
+                                     {"total", selection_total},
+                                     {"__gc", selection_close},
+                                     {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
   lph_new_class(ctx, L, SELECTION, methods);
 }
