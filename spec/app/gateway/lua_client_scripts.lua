@@ -442,6 +442,46 @@ tests["watches a reader through refusals, and sends no target that is too long"]
   end
 end
 
+tests["ends a queued call on time, with the last cause, and keeps the order of the others"] = function()
+  local world, actor = scripted { on_state = function() end }
+  for i = 1, 100 do actor:call("m", { i = i }, world.note, { timeout = i % 2 == 0 and 1000 or nil }) end
+  world.pass(0)
+  world.socket.on.close "no network"
+  world.pass(0.9)
+  same(0, #world.seen)
+  world.pass(0.1)
+  same({ 50, "unreachable" }, { #world.seen, world.seen[50] })
+  local sent = world.accept()
+  same({ 32, 1, 63 }, { #sent, sent[1].args.i, sent[32].args.i })
+  world.say('{"id":1,"result":1}')
+  same(65, world.take()[1].args.i)
+end
+
+-- The instructions of 100 frames in which nothing happens, after `fill` has made that many calls or watches.
+local function idle_instructions(fill, count, is_online)
+  local world, _, client = scripted { on_state = function() end }
+  for i = 1, count do fill(client, i) end
+  if is_online then world.accept() else world.pass(0) end
+  local instructions = 0
+  debug.sethook(function() instructions = instructions + 1 end, "", 1)
+  for _ = 1, 100 do world.pass(0.001) end
+  debug.sethook()
+  return instructions
+end
+
+tests["does no work in an idle frame for its queued calls and its watches"] = function()
+  if rawget(_G, "jit") then return end -- compiled code calls no hook
+  for _, fill in ipairs {
+    function(client) client:actor("a", "b"):call "m" end,
+    function(client, i) client:actor("a", i):call "m" end,
+    function(client, i) client:actor("a", i):watch {} end,
+  } do
+    for _, is_online in ipairs { false, true } do
+      same(idle_instructions(fill, 50, is_online), idle_instructions(fill, 500, is_online))
+    end
+  end
+end
+
 rawset(math, "random", nil)
 local count = 0
 for name, test in pairs(tests) do
