@@ -3,6 +3,7 @@
 -- A feature marks the run that uses it (base/run.lua). Only a marked run is checked against the journal, and asked for
 -- its casts, records and end.
 local cancels = require "phub.app.once.delivery.cancels"
+local bursts = require "phub.app.once.delivery.bursts"
 local commit = require "phub.app.once.commit"
 local core = require "phub.app.core"
 local dry = require "phub.app.once.base.dry"
@@ -124,7 +125,10 @@ local function attempt(self, run, value)
   local reply, state = call_module(self, run.message, value)
   core.once_intercept(false)
   if self.journal then run:mark() end
-  if run.is_marked then journal.check_complete(self, run) end
+  if run.is_marked then
+    journal.check_complete(self, run)
+    if run.casts[1] then run.burst = bursts.pack(self, run) end
+  end
   run:enter "returned"
   take_results(self, run, reply, state)
   local packed, has_changed

@@ -3,6 +3,7 @@
 -- Nothing waits between the first change of a record and the save. Otherwise a courier's checkpoint could commit the
 -- receipt, the casts or the removal of the journal together with the state from before the callback.
 local backpressure = require "phub.app.once.delivery.backpressure"
+local bursts = require "phub.app.once.delivery.bursts"
 local core = require "phub.app.core"
 local ending = require "phub.app.once.ending"
 local erasure = require "phub.app.once.erasure"
@@ -77,13 +78,20 @@ end
 
 -- ---- Marked runs
 
+-- The end of a state adds casts of its own, which come after those of the run.
+local function put_casts(self, run)
+  if run.burst and not (run.ends or run.erasure) and bursts.put(self, run.burst) then return end
+  if run.burst then run.burst = nil end
+  for _, cast in ipairs(run.casts) do
+    if not cast.is_sent then outbox.add_cast(self, cast.message) end
+  end
+end
+
 -- If the state ends, returns the function for after the save.
 local function put_effects(self, run)
   for _, reply in ipairs(run.replies) do reply_to(self, reply.from, reply.outcome) end
   if run.cast_targets then backpressure.note_casts(self, run) end
-  for _, cast in ipairs(run.casts) do
-    if not cast.is_sent then outbox.add_cast(self, cast.message) end
-  end
+  if run.casts[1] then put_casts(self, run) end
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
   if run.records then records.put(self, run.records) end
@@ -98,6 +106,7 @@ local function refuse_unanswered(self, run)
 end
 
 local function send_effects(self, run, has_changed, terminate)
+  if run.burst then bursts.release(self, run.burst) end
   for _, send in ipairs(run.held) do self:send_held(send) end
   if run.measures then self:send_held(run.measures) end
   if terminate then

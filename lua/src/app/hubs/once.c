@@ -190,6 +190,28 @@ void lph_once_put(lua_State *L, ph_key changes) {
   lph_raise(L, PH_ENOMEM, NULL);
 }
 
+/* pack_record(name, value) -> a string for put_records */
+static int pack_record(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  ph_key name = check_packed(L, 1);
+  ph_buf *b = &ctx->packed;
+  char path[LPH_PATH] = "record";
+  ph_buf_reset(b);
+  ph_w_bin(b, name.p, name.n);
+  int err = lph_pack(ctx, L, 2, b, path, sizeof path);
+  if (err == PH_ENOMEM || b->oom) return lph_raise(L, PH_ENOMEM, NULL);
+  if (err) return lph_raise(L, err, "%s", path);
+  lua_pushlstring(L, (const char *)ph_buf_at(b), ph_buf_size(b));
+  return 1;
+}
+
+/* put_records(pid, concatenated results of pack_record). After an error the server saves nothing
+ * more. */
+static int put_records(lua_State *L) {
+  lph_once_put(L, check_packed(L, 2));
+  return 0;
+}
+
 /* pack_state(state) -> string, whether it or a timer has changed; or nil, err */
 static int pack_state(lua_State *L) {
   lph_proc *lp = own_server(L);
@@ -473,6 +495,8 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_pack_state", pack_state},
                                      {"once_queued_for", queued_for},
                                      {"once_record", record},
+                                     {"once_pack_record", pack_record},
+                                     {"once_put_records", put_records},
                                      {"once_refuse", refuse},
                                      {"once_restarts", restarts},
                                      {"once_roll_back", roll_back},

@@ -29,6 +29,7 @@ owner.ERASURES = "_erasures"
 
 local TASKS = "tasks" -- the group of records: the name of the function, by id
 local ENDING = "ending" -- the group of cancelled tasks that have not ended, which an erasure must reach too
+local PORTION = 256 -- starts or cancels, after which other processes have a turn
 local CANCELLED, DONE = { cancelled = true }, {}
 local DROPPED = "%s:%s starts the task %s and deletes its actor, so the task never runs. Delete the actor in a " ..
   "method that the task calls at its end"
@@ -76,10 +77,14 @@ end
 ---@param instance phub.actor.instance
 function owner.finish(instance)
   local changes = changes_of(instance)
-  for _, job in ipairs(changes.started) do
+  for number, job in ipairs(changes.started) do
     if records.get(instance, TASKS, job.task) then jobs.start(job.task, job) end
+    if number % PORTION == 0 then core.yield() end
   end
-  for _, id in ipairs(changes.cancelled) do once.cancel(jobs.child_id(instance.def.name, id)) end
+  for number, id in ipairs(changes.cancelled) do
+    once.cancel(jobs.child_id(instance.def.name, id))
+    if number % PORTION == 0 then core.yield() end
+  end
 end
 
 --- Raises if a method that has returned, and has deleted its actor, has started a task.

@@ -51,6 +51,7 @@ local values = require "phub.app.once.base.values"
 ---@field batches? table<integer, phub.once.batch>  that this process has begun and not answered, by ticket
 ---@field running_batch? phub.once.batch  while the callback of one of its casts runs or is committed
 ---@field queues table<string, phub.once.queue>  by target
+---@field unstarted? (phub.once.queue|false)[]  while couriers start in portions
 ---@field outbox { casts: table<string, phub.once.item>, count: integer, bytes: integer, last: integer }
 ---@field pauses? table<string, phub.once.pause>  by the name of their queue; never empty
 ---@field deferred? table<string, phub.once.message[]>  by target: casts that have left the outbox and wait for its stop

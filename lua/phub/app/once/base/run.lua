@@ -62,6 +62,7 @@ local runs = {}
 ---@field outcome phub.once.outcome|false  the first reply to the run's own message
 ---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]  to earlier calls
 ---@field casts phub.once.queued_cast[]
+---@field burst? phub.once.burst  its casts, if they are very many
 ---@field flushed_casts? integer  how many of them a wait has passed
 ---@field wait_problem? string  why the wait that is under way cannot read its child
 ---@field held function[]  other sends, for after the commit

@@ -57,13 +57,14 @@ local outbox = {}
 ---@field name string
 ---@field first integer
 ---@field last integer
----@field courier? phub.pid
+---@field courier? phub.pid  nil while it waits for its portion
 ---@field count? integer  of its casts
 ---@field bytes? integer  likewise
 ---@field batch_limit? integer  see batches.adapt
 ---@field [integer] phub.once.item
 
 local ATTEMPT_MS = 60000
+local PORTION = 64 -- couriers that start together
 local PAUSES = backoff(10, 1000)
 local FAILURE_PAUSES = backoff(PAUSES.first, 30000, 10)
 
@@ -334,13 +335,48 @@ local function start_courier(self, queue)
   end, self.saved_by == "init")
 end
 
+-- Every runnable process has a turn before any has its next one. So the couriers of a long outbox start in portions.
+local function start_in_portions(self, waiting)
+  local number = 1
+  while waiting[number] and self:is_alive() do
+    if not waiting[number].courier then start_courier(self, waiting[number]) end
+    waiting[number] = false
+    if number % PORTION == 0 then core.yield() end
+    number = number + 1
+  end
+  self.unstarted = nil
+end
+
+local function start_later(self, queue)
+  if not self.unstarted then
+    local waiting = {}
+    self.unstarted = waiting
+    self:spawn(function() start_in_portions(self, waiting) end, self.saved_by == "init")
+  end
+  table.insert(self.unstarted, queue)
+end
+
 local function push(self, item)
   local name = queue_name(item.message)
   local queue = self.queues[name] or { item, name = name, first = 1, last = 0, courier = nil }
   self.queues[name], queue.last = queue, queue.last + 1
   queue[queue.last] = item
-  if not queue.courier then start_courier(self, queue) end
+  if queue.courier then return queue end
+  if item.done or self.outbox.count <= PORTION then
+    start_courier(self, queue)
+  elseif queue.last == 1 then
+    start_later(self, queue)
+  end
   return queue
+end
+
+--- The courier of a queue, which starts now if it has been waiting for its portion.
+---@param self phub.once.instance
+---@param queue phub.once.queue
+---@return phub.pid
+function outbox.courier_of(self, queue)
+  if not queue.courier then start_courier(self, queue) end
+  return queue.courier
 end
 
 local function push_cast(self, message, number)
@@ -371,6 +407,9 @@ function outbox.add_cast(self, message)
   self:put(push_cast(self, message, self.outbox.last + 1).record, message)
 end
 
+--- Adds a cast whose record has been put.
+outbox.add_recorded_cast = push_cast
+
 --- Queues a call that is in the journal.
 ---@param self phub.once.instance
 ---@param message phub.once.message
@@ -389,7 +428,7 @@ end
 function outbox.interrupt(self, item, decide)
   local queue = self.queues[queue_name(item.message)]
   if not queue or queue[queue.first] ~= item then return end
-  assert(core.kill(queue.courier, "kill"))
+  assert(core.kill(outbox.courier_of(self, queue), "kill"))
   local result = decide()
   if not self:is_alive() then return end
   if result then finish(self, queue, item, result) end

@@ -7,6 +7,7 @@ local cancels = require "phub.app.once.delivery.cancels"
 local core = require "phub.app.core"
 local dry = require "phub.app.once.base.dry"
 local journal = require "phub.app.once.replay.journal"
+local outbox = require "phub.app.once.delivery.outbox"
 local retries = require "phub.app.once.replay.retries"
 local values = require "phub.app.once.base.values"
 
@@ -46,7 +47,7 @@ local function is_cancelled(run) return run.interruption == nil or run.interrupt
 local function await_casts(self, child)
   local address = values.address(self.hub, child)
   while self.queues[address] do
-    core.monitor(self.queues[address].courier)
+    core.monitor(outbox.courier_of(self, self.queues[address]))
     core.receive()
   end
 end
