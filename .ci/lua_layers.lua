@@ -46,8 +46,8 @@ local PARTS = {
   -- Two helpers; one file; a directory of points; the nodes' side; the command's side.
   backup = { "notices", "close_all", "format", "archive", "node", "client" },
   -- `tasks` and `presence` are the side of the program's actor, and `hidden` has phub's own actors.
-  actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "image", "server",
-    "hidden_types", "hidden" },
+  actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "events", "barrier", "waits",
+    "image", "server", "hidden_types", "hidden" },
   gateway = { "base", "limits", "auth", "live", "call", "http", "route", "websocket", "socket" },
   command = { "base" },
 }

@@ -1,4 +1,5 @@
 #include "hub/host/find.h"
+#include "hub/internal.h"
 #include "hub/registry/sorted.h"
 
 enum { WORK_OF_SLICE = 2000, WORK_OF_LOAD = 50, BYTES_PER_WORK = 64 };

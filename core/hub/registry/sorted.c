@@ -2,6 +2,8 @@
  * with high probability, whatever the ids. (Seidel and Aragon, "Randomized Search Trees", 1996.) */
 #include "hub/registry/sorted.h"
 
+#include "hub/internal.h"
+
 enum { ROWS_A_STEP = 2000 };
 
 typedef struct ph_sorted_row {

@@ -5,7 +5,7 @@
 #ifndef PH_HUB_SORTED_H
 #define PH_HUB_SORTED_H
 
-#include "hub/internal.h"
+#include "hub/registry/registry.h"
 
 /* Adds some thousand rows. 0: all rows are in order. PH_EAGAIN: call again. PH_ENOMEM */
 int ph__sorted_build(ph_hub *h) PH_MUST_CHECK;

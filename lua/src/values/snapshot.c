@@ -100,7 +100,9 @@ static int snapshot_is_same(lua_State *L) {
 }
 
 static void add_change(lua_State *L, bool is_removed) {
-  lua_createtable(L, 0, 3);
+  lua_createtable(L, 0, 4);
+  lua_pushvalue(L, is_removed ? NEW_VALUE : OLD);
+  lua_setfield(L, -2, "old");
   lua_pushvalue(L, CONTAINER);
   lua_setfield(L, -2, "container");
   lua_pushvalue(L, NEW_KEY);
@@ -158,7 +160,7 @@ static void compare_table(lua_State *L, lua_Integer at, lua_Integer last) {
   for (lua_pushnil(L); lua_next(L, REST); lua_settop(L, NEW_KEY)) add_change(L, true);
 }
 
-/* snapshot_changes(entries) -> a list of { container, key, value } */
+/* snapshot_changes(entries) -> a list of { container, key, value, old } */
 static int snapshot_changes(lua_State *L) {
   luaL_checktype(L, COPIES, LUA_TTABLE);
   lua_settop(L, COPIES);

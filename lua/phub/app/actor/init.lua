@@ -41,6 +41,7 @@ local unserved = require "phub.app.actor.base.unserved"
 ---@class phub.actor
 local actor = {}
 
+ask.handle("read_waits", function(...) return require "phub.app.actor.waits.batches".answer(...) end)
 ask.handle("read_batch", function(...) return require "phub.app.actor.read_batches".answer(...) end)
 ask.handle("call_actor", function(_, call) return require "phub.app.actor.command".call(call) end)
 ask.handle("overview", function(_, name) return require "phub.app.actor.overview".answer(name) end)

@@ -1,10 +1,10 @@
 -- Runs many readers on one commit, for watches (doc/dev/live_design.md). An actor with rows is read on its node, with
 -- one checkpoint for the batch. Any other is read on the calling node.
-local ask = require "phub.peer.ask"
 local core = require "phub.app.core"
 local find_observers = require "phub.app.actor.base.find_observers"
 local format = require "phub.app.rows.format"
 local once = require "phub.app.once"
+local pieces = require "phub.app.actor.base.pieces"
 local readers = require "phub.app.actor.readers"
 local registry = require "phub.app.actor.base.registry"
 local states = require "phub.app.actor.state.states"
@@ -18,7 +18,6 @@ local MAX_BYTES = 1 << 20
 local SLOW_MS = 5000
 local WAIT_MS = 10000 -- for the network and the storage
 local WAKE_MS = 1000
-local PIECE_BYTES = 16384 -- of an answer, which may exceed max_message
 
 ---@class phub.actor.batch_read
 ---@field message phub.actor.message
@@ -160,27 +159,9 @@ end
 
 --- Handles the question `read_batch`.
 ---@type phub.peer.handler
-function read_batches.answer(say, id, ...)
-  local answer, err = run_here(id, ...)
-  if not answer then return nil, err end
-  local bytes = assert(core.state_pack(answer))
-  local last = (#bytes - 1) // PIECE_BYTES * PIECE_BYTES
-  for at = 1, last, PIECE_BYTES do say { bytes:sub(at, at + PIECE_BYTES - 1) } end
-  return bytes:sub(last + 1)
-end
+function read_batches.answer(say, id, ...) return pieces.answer(say, run_here(id, ...)) end
 
 -- ---- On the calling node
-
----@param node string
----@param ... any  for run_here
----@return phub.actor.batch_answer?, phub.error?
-local function run_there(node, ...)
-  local pieces = {}
-  local function collect(part) table.insert(pieces, part[1]) end
-  local last, err = ask.node(node, { "read_batch", ... }, SLOW_MS + WAIT_MS, collect)
-  if not last then return nil, err end
-  return core.once_unpack(table.concat(pieces) .. last)
-end
 
 ---@param id string
 ---@param ... any  for run_here
@@ -194,7 +175,7 @@ local function run_at_actor(id, ...)
   if node == core.node_self() then
     answer, err = run_here(id, ...)
   else
-    answer, err = run_there(node, id, ...)
+    answer, err = pieces.ask(node, { "read_batch", id, ... }, SLOW_MS + WAIT_MS)
   end
   if answer then answer.node = node end
   return answer, err

@@ -132,7 +132,7 @@ local function read_saved(child, def, name, message, call)
   return outcome_of(reader, message, ok, result)
 end
 
---- The same for actor.wait. Nothing waits between the fence and the taking of the state.
+--- The same for actor.wait on a node of 0.9.0. Nothing waits between the fence and the taking of the state.
 ---@param child phub.once.instance
 local function read_fenced(child, def, name, message, call)
   local is_listed = not child.ended and owner.has_saved_task(child.pid, message.task)
@@ -197,6 +197,27 @@ end
 ---@param reason string
 function readers.fail_watched(reader, reason) end_read(reader.call, failure_of(reader, reader.call.message, reason)) end
 
+-- ---- For waits/batches.lua
+
+--- Runs a reader in the calling process. The run is neither logged nor counted before `conclude_awaited`.
+---@param reader phub.actor.reader
+---@param data table|false
+---@param message phub.actor.message
+---@return boolean ok
+---@return any  the packed reply, or the reason of the failure
+function readers.run_awaited(reader, data, message)
+  reader.call = begin_read(reader.def, registry.id(reader.def, reader.name), message)
+  return run(reader, data, message)
+end
+
+---@param reader phub.actor.reader
+---@param ok boolean
+---@param result any
+---@return phub.once.outcome
+function readers.conclude_awaited(reader, ok, result)
+  return end_read(reader.call, outcome_of(reader, reader.call.message, ok, result))
+end
+
 -- ---- On the caller's node
 
 local function read_awake(def, name, id, body, timeout)
@@ -227,23 +248,31 @@ end
 do
   local plain_saved, plain_packed = read_saved, read_packed
   local function id_of(_, def, name) return registry.id(def, name) end
-  local plain_watched = readers.run_watched
+  local plain_watched, plain_awaited = readers.run_watched, readers.run_awaited
   local function id_of_reader(reader) return registry.id(reader.def, reader.name) end
   cpu_shares.instrument(function(is_on)
     rawset(readers, "run_watched", is_on and cpu_shares.counting(plain_watched, id_of_reader) or plain_watched)
+    rawset(readers, "run_awaited", is_on and cpu_shares.counting(plain_awaited, id_of_reader) or plain_awaited)
     read_saved = is_on and cpu_shares.counting(plain_saved, id_of) or plain_saved
     read_packed = is_on and cpu_shares.counting(plain_packed, id_of) or plain_packed
   end)
 end
 
----@return phub.once.outcome?
+--- Tries `on_awake` and `on_fetched`, with the arguments of read_awake and read_fetched, until one has a result.
+---@param def phub.actor.definition
+---@param id string
+---@param body any
+---@param timeout number
+---@param on_awake function
+---@param on_fetched function
+---@return any
 ---@return phub.error?
-local function read(def, id, body, timeout)
+local function reach(def, id, body, timeout, on_awake, on_fetched)
   local name, deadline, cause = id:sub(#def.name + 2), core.now() + timeout, nil
   repeat
     if not core.is_alive(registry.HUB) then return nil, core.error("not_alive", "the hub of actors does not run") end
-    local outcome, err = read_awake(def, name, id, body, left(deadline)), nil
-    if not outcome and left(deadline) > 0 then outcome, err = read_fetched(def, name, body, left(deadline)) end
+    local outcome, err = on_awake(def, name, id, body, left(deadline)), nil
+    if not outcome and left(deadline) > 0 then outcome, err = on_fetched(def, name, body, left(deadline)) end
     if outcome then return outcome end
     if err and err.code == "partitioned" then return nil, err end
     local is_woken = false
@@ -256,6 +285,7 @@ local function read(def, id, body, timeout)
   until left(deadline) == 0
   return nil, core.error("timeout", "the reader has not answered in time" .. (cause and ": " .. cause.message or ""))
 end
+readers.reach = reach
 
 --- Calls a reader from outside a method. Returns its reply.
 ---@param def phub.actor.definition
@@ -267,20 +297,9 @@ end
 function readers.call(def, id, message, timeout)
   local body, err = core.once_pack(message, "message")
   local outcome
-  if body then outcome, err = read(def, id, body, timeout or TIMEOUT_MS) end
+  if body then outcome, err = reach(def, id, body, timeout or TIMEOUT_MS, read_awake, read_fetched) end
   if not outcome then return nil, err end
   return once.result(outcome)
-end
-
---- One read of actor.wait. An outcome with `is_fenced` is of a state that lists the task, or has the reply `cancelled`.
----@param def phub.actor.definition
----@param id string
----@param message phub.actor.message
----@param timeout number
----@return phub.once.outcome?
----@return phub.error?
-function readers.look(def, id, message, timeout)
-  return read(def, id, once.pack(message, "message"), timeout)
 end
 
 once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin)
@@ -290,7 +309,7 @@ once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin
   if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
   if message.task then return false end -- the fence is in the actor's process
   message.origin = once.origin_of_child(sender, origin)
-  local outcome, err = read(def, id, core.once_pack(message, "message") or body, timeout)
+  local outcome, err = reach(def, id, core.once_pack(message, "message") or body, timeout, read_awake, read_fetched)
   if err and err.code == "ruined" then return { error = err, unchanged = true } end
   return outcome
 end)

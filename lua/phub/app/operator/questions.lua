@@ -42,5 +42,6 @@ return {
   matching_defaults = lack_actors,
   read_actor = lack_actors,
   read_batch = lack_actors,
+  read_waits = lack_actors,
   repair_actor = lack_actors,
 }

@@ -27,6 +27,7 @@ local next = core.unordered_next
 ---@field container table|function
 ---@field key any  of a closure: the index of the variable
 ---@field value any
+---@field old any  of a table
 
 -- The state and the rows count whole, even if a module refers to them.
 ---@param self phub.once.instance

@@ -1,19 +1,13 @@
 -- actor.wait: a task runs a reader of its owner again after each notice ("Waits" in doc/dev/tasks_design.md).
---
--- Notices may be lost, but not unnoticed. So the task also reads once all nodes know its subscription, after a gap in the
--- topic, after a node has come or gone, and at its deadline. An owner that restarts publishes a notice by itself.
 local backoff = require "phub.internal.backoff"
-local barrier = require "phub.app.actor.barrier"
 local context = require "phub.app.actor.base.context"
 local core = require "phub.core"
+local groups = require "phub.app.actor.waits.groups"
 local jobs = require "phub.app.actor.tasks.jobs"
 local messages = require "phub.app.actor.base.messages"
 local mistakes = require "phub.app.actor.base.mistakes"
-local monitors = require "phub.peer.monitors"
-local notices = require "phub.app.actor.state.notices"
 local once = require "phub.app.once"
 local owner = require "phub.app.actor.tasks.owner"
-local readers = require "phub.app.actor.readers"
 local registry = require "phub.app.actor.base.registry"
 local schema = require "phub.internal.schema"
 
@@ -21,77 +15,26 @@ local waits = {}
 
 local READ_MS = 5000
 local PAUSES = backoff(100, 30000) -- after reads that have failed
-local GAP = "gap"
-local GAPS_PER_MS = 5 -- so that the reads after a change of the nodes leave room for calls
 local ONLY_IN_TASKS = "actor.wait works only in a task: no other method could change the actor while this one waits"
-
-local watchers = {} ---@type table<phub.pid, true>
-local monitor ---@type phub.ref?
-local last_turn = -math.huge ---@type number
 
 -- ---- The process that watches
 
-local function report_gaps()
-  local pids = {}
-  for pid in next, watchers do table.insert(pids, pid) end
-  for i, pid in ipairs(pids) do
-    core.send(pid, GAP)
-    if i % GAPS_PER_MS == 0 then core.sleep(1) end
-  end
-end
-
--- The loss of a node gives all watchers `topic_missed` at once, so they take turns.
----@return number  when to read
-local function take_turn()
-  last_turn = math.max(last_turn + 1 / GAPS_PER_MS, core.now())
-  return last_turn
-end
-
-local Registration = { __close = function(self) watchers[self.pid] = nil end }
-
----@return table  for a <close> variable
-local function register()
-  monitor = monitor or monitors.add(report_gaps)
-  watchers[core.self()] = true
-  return setmetatable({ pid = core.self() }, Registration)
-end
-
--- Returns once the owner may have changed, or after `ms`. All messages that have come by then count as one.
----@param ms number
-local function await_news(ms)
-  local deadline = core.now() + ms
-  local has_gap = false
-  while true do
-    local message = core.receive(math.max(deadline - core.now(), 0))
-    if not message then break end
-    local is_missed = message[1] == "topic_missed"
-    local is_event = type(message[3]) == "table" and message[3].events
-    if is_missed and not has_gap then deadline = math.min(deadline, take_turn()) end
-    if not (is_missed or is_event) then deadline = 0 end
-    has_gap = has_gap or is_missed or message == GAP
-  end
-  if has_gap then barrier.await(0) end
-end
-
 -- The verdict of one read, or false if the task has to go on waiting. nil and an error if the read has failed.
 ---@param job phub.actor.job
----@param message phub.actor.message
+---@param read phub.actor.wait_read
 ---@return phub.once.verdict|false|nil
 ---@return phub.error?
-local function look(job, message)
-  local outcome, err = readers.look(assert(registry.get(job.type)), jobs.owner_id(job), message, READ_MS)
-  if not outcome then return nil, err end
-  local reply, failure = once.result(outcome)
+local function judge(job, read)
+  if read.err then return nil, read.err end
+  if not read.outcome then return false end
+  local reply, failure = once.result(read.outcome)
   if reply and reply.cancelled then return { is_cancelled = true } end
-  local value = reply and reply[1] or nil
-  if failure and failure.code == "refused" then failure = nil end
-  if not (value or failure) then return false end
-  if not outcome.is_fenced then
+  if not read.is_fenced then
     local is_unlisted = owner.is_unlisted(job, READ_MS)
     if is_unlisted == nil then return nil, core.error("timeout", "the owner has not confirmed the task in time") end
     if is_unlisted then return { is_cancelled = true } end
   end
-  return { value = value, error = failure }
+  return { value = reply and reply[1], error = failure }
 end
 
 -- A timeout needs a read that has begun after the deadline, or a signal that was committed in time could be missed.
@@ -100,18 +43,17 @@ end
 ---@param watch phub.once.watch
 ---@return phub.once.verdict
 local function watch_owner(job, message, watch)
-  local _ <close> = register()
-  notices.subscribe(jobs.owner_id(job))
-  barrier.await(0)
-  local failures = 0
+  local def = assert(registry.get(job.type))
+  local wait <close> = groups.join(def, jobs.owner_id(job), once.pack(message, "message"))
+  local failures, due = 0, 0
   while true do
-    local is_last = core.now() >= watch.deadline
-    local verdict, err = look(job, message)
+    local read = wait:next_read(due)
+    local verdict, err = judge(job, read)
     if verdict then return verdict end
-    if is_last and not err then return {} end
+    if not err and read.began_at >= watch.deadline then return {} end
     watch.report(err and tostring(err))
     failures = err and failures + 1 or 0
-    await_news(err and PAUSES:nth(failures) or watch.deadline - core.now())
+    due = err and core.now() + PAUSES:nth(failures) or watch.deadline
   end
 end
 

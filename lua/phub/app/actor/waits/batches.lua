@@ -1,0 +1,247 @@
+-- Runs the readers of many waits on one commit of their owner. As for a single reader, an owner that is awake is read on
+-- its node, with one checkpoint for the batch, and any other on the calling node.
+local ask = require "phub.peer.ask"
+local core = require "phub.app.core"
+local format = require "phub.app.rows.format"
+local once = require "phub.app.once"
+local owner = require "phub.app.actor.tasks.owner"
+local pieces = require "phub.app.actor.base.pieces"
+local readers = require "phub.app.actor.readers"
+local registry = require "phub.app.actor.base.registry"
+local shared_state = require "phub.app.actor.waits.shared_state"
+local states = require "phub.app.actor.state.states"
+local stores = require "phub.app.rows.store"
+local transactions = require "phub.app.rows.transaction"
+
+local batches = {}
+
+-- After one of these, a batch begins no further reader.
+local CPU_MS, WALL_MS, MAX_BYTES = 10, 100, 1 << 20
+local WAIT_MS = 5000 -- for the network, the storage and a migration
+
+---@class phub.actor.wait_batch
+---@field bodies string[]  the packed message of each wait
+---@field limit number  ms after which the reader that is running is killed
+
+---@class phub.actor.wait_answer
+---@field outcomes (phub.once.outcome|false)[]  of the first waits. false: the wait goes on
+---@field stuck? integer  the wait whose reader was killed. Without that, there is at least one outcome
+---@field is_fenced? true  the outcomes are of a state that lists their tasks, or have the reply `cancelled`
+---@field cpu_ms number  without that of a batch that was killed
+
+---@class phub.actor.wait_run  of a batch
+---@field def phub.actor.definition
+---@field name string
+---@field messages phub.actor.message[]  each is used up by its run
+---@field bodies string[]
+---@field unlisted table<integer, true>  the waits whose task the state does not list
+---@field transaction? phub.rows.transaction
+---@field is_intact fun(): boolean  false once the rows are lost with the owner's process
+---@field shared phub.actor.shared_state
+---@field answer phub.actor.wait_answer
+---@field current? integer  the wait whose reader is running
+---@field bytes integer  of the outcomes
+---@field ends_at number
+local Run = {}
+Run.__index = Run
+
+local function always() return true end
+
+-- ---- Running the readers
+
+---@return boolean
+function Run:is_over()
+  return self.bytes >= MAX_BYTES or core.now() >= self.ends_at or core.busy(core.self()) >= CPU_MS
+end
+
+--- Returns a function that logs and counts the run, and returns its outcome.
+---@param number integer
+---@return fun(): phub.once.outcome|false
+function Run:read(number)
+  local message = self.messages[number]
+  if self.transaction then self.transaction:detach() end
+  local reader = { def = self.def, name = self.name, transaction = self.transaction }
+  self.current = number
+  local ok, result = readers.run_awaited(reader, self.shared.data, message)
+  self.current = nil
+  if ok then self.bytes = self.bytes + #result end
+  return function()
+    local outcome = readers.conclude_awaited(reader, ok, result)
+    if ok then return reader.call.reply[1] and outcome or false end
+    return outcome.error.code ~= "refused" and outcome
+  end
+end
+
+local function cancelled() return { reply = once.pack({ cancelled = true }, "reply") } end
+
+--- True if the wait's reader is not run, or may share a span.
+---@param number integer
+---@return boolean
+function Run:may_share(number) return self.unlisted[number] or self.shared:trusts(self.messages[number][1]) end
+
+--- Runs a span from this wait on. Returns the conclusions, and whether they count.
+---@param first integer
+---@param most integer
+---@return (fun(): phub.once.outcome|false)[], boolean
+function Run:read_span(first, most)
+  local last = self:may_share(first) and math.min(first + most - 1, #self.messages) or first
+  local conclusions, reader_count, reader = {}, 0, nil
+  for number = first, last do
+    if number > first and (not self:may_share(number) or self:is_over()) then break end
+    if not self.unlisted[number] then
+      reader_count = reader_count + 1
+      reader = self.messages[number][1]
+    end
+    table.insert(conclusions, self.unlisted[number] and cancelled or self:read(number))
+  end
+  local has_changed = reader_count > 0 and self.shared:restore(reader_count == 1 and reader or nil)
+  return conclusions, reader_count <= 1 or not has_changed
+end
+
+function Run:read_all()
+  local outcomes, singly_until = self.answer.outcomes, 0
+  self.ends_at = core.now() + WALL_MS
+  repeat
+    local first = #outcomes + 1
+    local conclusions, counts = self:read_span(first, first <= singly_until and 1 or self.shared.span)
+    if not self.is_intact() then return end
+    if counts then
+      for i, conclude in ipairs(conclusions) do outcomes[first + i - 1] = conclude() end
+    else
+      singly_until = first + #conclusions - 1
+      for number = first, singly_until do self.messages[number] = core.once_unpack(self.bodies[number]) end
+    end
+  until #outcomes == #self.messages or outcomes[1] ~= nil and self:is_over()
+  self.shared:give_back()
+end
+
+--- Calls fn in a process of its own, and adds its CPU time to the answer. The second result is the outcome of an error in
+--- phub's own code.
+---@param fn function
+---@param timeout number
+---@return boolean has_returned
+---@return phub.once.outcome?
+function Run:perform(fn, timeout)
+  local cpu_ms
+  local failure = once.perform_read(function()
+    fn()
+    cpu_ms = core.busy(core.self())
+  end, timeout)
+  self.answer.cpu_ms = self.answer.cpu_ms + (cpu_ms or 0)
+  return cpu_ms ~= nil, failure
+end
+
+---@param packed string|false
+---@param limit number
+---@return phub.actor.wait_answer?  nil: the batch has to be repeated
+function Run:run(packed, limit)
+  local answer = self.answer
+  local function decode() self.shared = shared_state.take(self.def, self.name, packed, #self.messages) end
+  local has_returned, failure = self:perform(decode, WAIT_MS)
+  if self.shared then has_returned, failure = self:perform(function() self:read_all() end, limit) end
+  if not (self.shared or failure) or not self.is_intact() then return nil end
+  if failure and answer.outcomes[1] == nil then answer.outcomes[1] = failure end
+  if not (has_returned or failure) then answer.stuck = self.current or #answer.outcomes + 1 end
+  return answer
+end
+
+--- A batch ends before a wait whose reader this node's code lacks.
+---@param def phub.actor.definition
+---@param name string
+---@param bodies string[]
+---@return phub.actor.wait_run?  nil if that is the first one
+local function new_run(def, name, bodies)
+  local messages = {}
+  for number, body in ipairs(bodies) do
+    local message = core.once_unpack(body)
+    if not (def.readers and def.readers[message[1]]) then break end
+    messages[number] = message
+  end
+  if not messages[1] then return nil end
+  return setmetatable({ def = def, name = name, messages = messages, bodies = bodies, unlisted = {}, bytes = 0,
+    is_intact = always, answer = { outcomes = {}, cpu_ms = 0 } }, Run)
+end
+
+-- ---- On the owner's node
+
+--- Nothing waits between the fence, the taking of the state and the snapshot of the rows.
+---@param id string
+---@param batch phub.actor.wait_batch
+---@return phub.actor.wait_answer?  nil: the owner does not run here
+local function run_here(id, batch)
+  local def, name = registry.parse_id(id)
+  local pid = core.get_pid(registry.HUB, id)
+  local child = pid and once.instance_of(pid)
+  local run = child and def and name and new_run(def, name, batch.bodies)
+  if not (run and child and def) then return nil end
+  for number, message in ipairs(run.messages) do
+    local is_listed = not child.ended and owner.has_saved_task(pid, message.task)
+    if is_listed == nil then return nil end
+    run.unlisted[number] = not is_listed or nil
+  end
+  local packed, instance = not child.ended and core.once_saved_state(pid), child.state
+  if not (packed or child.ended) then return nil end
+  if def.rows and packed then
+    instance.store = instance.store or stores.new(pid)
+    run.transaction = transactions.new(instance.store, def --[[@as phub.rows.rules]], always)
+    function run.is_intact() return child.state == instance and once.instance_of(pid) == child end
+  end
+  local _ <close> = run.transaction and instance.store:keep_for(run.transaction)
+  local answer = run:run(packed, batch.limit)
+  if not answer then return nil end
+  local is_committed = once.perform_read(function() return child:checkpoint() --[[@as any]] end, WAIT_MS) == true
+  answer.is_fenced = true
+  return is_committed and answer or nil
+end
+
+--- Handles the question `read_waits`.
+---@type phub.peer.handler
+function batches.answer(say, id, batch)
+  local answer = run_here(id, batch)
+  return pieces.answer(say, answer, not answer and core.error("noproc", "the actor does not run") or nil)
+end
+
+-- ---- On the node of the tasks
+
+--- A node of 0.9.0 reads for one wait at a time.
+---@return phub.actor.wait_answer?
+local function ask_for_first(node, id, batch, timeout)
+  local outcome = ask.node(node, { "read_actor", id, batch.bodies[1], timeout }, timeout)
+  if not outcome then return nil end
+  local reply, failure = once.result(outcome)
+  local goes_on = reply and not (reply[1] or reply.cancelled) or failure and failure.code == "refused"
+  return { outcomes = { not goes_on and outcome }, is_fenced = outcome.is_fenced, cpu_ms = 0 }
+end
+
+---@return phub.actor.wait_answer?
+local function run_awake(_, _, id, batch, timeout)
+  local pid = core.get_pid(registry.HUB, id)
+  if not pid then return nil end
+  if pid.node == core.node_self() then return run_here(id, batch) end
+  local answer, err = pieces.ask(pid.node, { "read_waits", id, batch }, timeout)
+  if err and err.code == "not_supported" then return ask_for_first(pid.node, id, batch, timeout) end
+  return answer
+end
+
+--- Returns nothing if the owner has to be woken.
+---@return phub.actor.wait_answer?, phub.error?
+local function run_fetched(def, name, batch, timeout)
+  local packed, err = states.fetch(def, name, timeout)
+  if packed == nil then return nil, err end
+  if packed and def.rows and core.state_record(packed, format.SUMMARY) then return nil end
+  local run = new_run(def, name, batch.bodies)
+  if not run then return nil end
+  run.transaction = def.rows and transactions.new(stores.EMPTY, def --[[@as phub.rows.rules]], always)
+  return run:run(packed, batch.limit)
+end
+
+--- Runs the readers of the first waits on a state that was the latest one at some moment of this call.
+---@param def phub.actor.definition
+---@param id string
+---@param batch phub.actor.wait_batch
+---@return phub.actor.wait_answer?, phub.error?
+function batches.run(def, id, batch)
+  return readers.reach(def, id, batch, WAIT_MS + batch.limit, run_awake, run_fetched)
+end
+
+return batches
