@@ -137,6 +137,25 @@ describe("find in PostgreSQL", function()
     assert.equal(2, node:count { where = { price = { from = 2 } } })
   end)
 
+  it("reads pages of older states range by range", function()
+    local states, expected = {}, {}
+    for i = 10, 69 do
+      states["i" .. i] = { cost = i % 25 }
+      if i % 25 < 3 then table.insert(expected, "i" .. i) end
+    end
+    node:put(states)
+    eventually(function() return sql "select count(*) from phub.child where owner <> 0" == "0" end)
+    node:stop()
+    node = items.add_node(c, { storage = url }, 2)
+    local query, names = { where = { price = { below = 3 } }, limit = 2 }, {}
+    repeat
+      local page = node:find(query)
+      table.insert(names, items.names(page))
+      query.after = page.next
+    until not query.after
+    assert.equal(table.concat(expected, " "), table.concat(names, " "))
+  end)
+
   it("builds each index once, replaces invalid ones, and drops undeclared ones on request", function()
     local first = node:phub(0, "index"):match "item +a +built +(%S+)"
     assert.not_matches("built", node:phub(0, "index"))
