@@ -17,7 +17,6 @@ local ROOT_BYTES, STRING_BYTES = 10000, 200
 local MAX_SORTED = 1000 -- keys of a table. A larger one is shown in the order of `next`
 local MAX_SCANNED = 10000 -- keys of all tables in the one step
 local MAX_COUNTED = 2000000
-local MAX_CUTS = 100
 
 --- Numbers, booleans and short strings stand for themselves.
 ---@alias phub.outline number|boolean|string|phub.outline.node
@@ -44,13 +43,12 @@ local MAX_CUTS = 100
 ---@field queue { value: table, node: phub.outline.node, path: string, depth: integer, needs_count?: boolean }[]
 ---@field shown table<table, string>  their paths
 ---@field cuts phub.outline.cut[]
+---@field key_paths string[]  of the keys that are not shown whole
 ---@field entries integer  that may still be shown
 ---@field scans integer  keys that may still be read
 
 ---@param work phub.outline.work
-local function note_cut(work, path, skip)
-  if #work.cuts < MAX_CUTS then table.insert(work.cuts, { path = path, skip = skip }) end
-end
+local function note_cut(work, path, skip) table.insert(work.cuts, { path = path, skip = skip }) end
 
 ---@param value any  no table, string, number or boolean
 ---@return string
@@ -92,12 +90,13 @@ local function add(work, value, path, depth)
   return node
 end
 
-local NUMBER, SHORT_STRING, OTHER = 1, 2, 3 -- the order of keys
+local NUMBER, SHORT_STRING, LONG_STRING, OTHER = 1, 2, 3, 4 -- the order of keys
 
 ---@return integer
 local function rank_of(key)
   if type(key) == "number" then return NUMBER end
-  return type(key) == "string" and #key <= STRING_BYTES and SHORT_STRING or OTHER
+  if type(key) ~= "string" then return OTHER end
+  return #key <= STRING_BYTES and SHORT_STRING or LONG_STRING
 end
 
 local function is_before(a, b)
@@ -107,11 +106,16 @@ local function is_before(a, b)
   return a < b
 end
 
+---@param work phub.outline.work
+---@param path string  of the key's table
 ---@return phub.outline
-local function outline_key(key)
+local function outline_key(work, key, path)
   local kind = type(key)
   if kind == "number" or kind == "boolean" or kind == "string" and #key <= STRING_BYTES then return key end
-  return { text = paths.key_text(key) }
+  if kind == "string" or kind == "table" then table.insert(work.key_paths, paths.of_key(path, key)) end
+  if kind ~= "string" then return { text = paths.key_text(key) } end
+  local part = key:sub(1, STRING_BYTES):gsub("[\xC0-\xFF][\x80-\xBF]?[\x80-\xBF]?$", "")
+  return { text = ("%s... %s"):format(core.whole_text(part), paths.key_text(key)) }
 end
 
 -- At most `count` keys that follow the key `after`, and whether there are more.
@@ -141,7 +145,7 @@ local function open(work, item, most, skip, after)
   item.needs_count = is_large and is_in_budget
   for i = first, math.min(#keys, first + math.min(most, work.entries) - 1) do
     local key = keys[i]
-    table.insert(node.keys, outline_key(key))
+    table.insert(node.keys, outline_key(work, key, item.path))
     table.insert(node.values, add(work, rawget(item.value, key), paths.join(item.path, key), item.depth - 1))
   end
   work.entries = work.entries - #node.keys
@@ -189,7 +193,8 @@ end
 function outline.of(value, path, options, cuts)
   local skip = options.skip or 0
   local share = options.is_brief and 10 or 1
-  local work = { queue = {}, shown = {}, cuts = cuts, entries = ALL_ENTRIES // share, scans = MAX_SCANNED // share }
+  local work = { queue = {}, shown = {}, cuts = cuts, key_paths = {}, entries = ALL_ENTRIES // share,
+    scans = MAX_SCANNED // share }
   if type(value) == "string" then
     return cut_string(work, value, path, skip, options.is_brief and STRING_BYTES or ROOT_BYTES)
   end
@@ -202,6 +207,7 @@ function outline.of(value, path, options, cuts)
       open(work, work.queue[i], TABLE_ENTRIES, 0, nil)
     end
   end, key_before(value, skip))
+  for _, key_path in ipairs(work.key_paths) do note_cut(work, key_path, 0) end
   if not options.is_brief then count_large_tables(work) end
   return root
 end

@@ -6,14 +6,19 @@ local paths = {}
 local next = core.unordered_next
 
 local MAX_KEY_BYTES = 200
+local DIGEST_BYTES = 6
 local STEPS_PER_TURN = 20000
+local KEY_OF = "key of "
 
---- A key that is neither a short string, a number nor a boolean is written with its address.
+--- A long string is written with a digest, and a table or a function with its address.
 ---@param key any
 ---@return string
 function paths.key_text(key)
   local kind = type(key)
   if kind == "string" and #key <= MAX_KEY_BYTES then return core.whole_text(key) end
+  if kind == "string" then
+    return ("<%d bytes %s>"):format(#key, core.hex_encode(core.hmac_sha256("key", key):sub(1, DIGEST_BYTES)))
+  end
   if math.type(key) == "float" then return ("%.17g"):format(key) end
   if kind == "number" or kind == "boolean" or core.is_pid(key) or core.is_ref(key) then return core.text(key) end
   return ("%s: %p"):format(kind, key)
@@ -32,6 +37,12 @@ function paths.join(path, key)
   if paths.is_name(key) then return path .. "." .. key end
   return ("%s[%s]"):format(path, paths.key_text(key))
 end
+
+--- The path that leads to a key itself, rather than to its value.
+---@param path string
+---@param key any
+---@return string
+function paths.of_key(path, key) return ("%s[%s%s]"):format(path, KEY_OF, paths.key_text(key)) end
 
 ---@class phub.paths.step
 ---@field key? any
@@ -121,12 +132,14 @@ function paths.follow(value, path, steps)
   for _, step in ipairs(steps) do
     if type(value) ~= "table" then return nil, ("%s is a %s, and no table"):format(path, type(value)) end
     local key = step.key
-    if step.text then key = find_key(value, step.text) end
+    local key_text = step.text and step.text:match("^" .. KEY_OF .. "(.+)")
+    local own_key = key_text and find_key(value, key_text)
+    if step.text then key = own_key or find_key(value, step.text) end
     if key == nil or rawget(value, key) == nil then
       return nil, ("%s has no key %s"):format(path, step.text or paths.key_text(key))
     end
-    value = rawget(value, key)
-    path = paths.join(path, key)
+    value = own_key or rawget(value, key)
+    path = (own_key and paths.of_key or paths.join)(path, key)
   end
   return value, path
 end

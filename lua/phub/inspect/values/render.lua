@@ -60,13 +60,22 @@ local function is_flat_list(node)
   return true
 end
 
+-- `tostring` keeps only 14 digits of a float.
+---@param value number|boolean
+---@return string
+local function scalar_text(value)
+  local text = tostring(value)
+  local is_rounded = math.type(value) == "float" and (tonumber(text) or value) ~= value and value == value
+  return is_rounded and json.encode(value) or text
+end
+
 --- A table that does not fit a line is spread over several, unless `indent` is nil.
 ---@param value phub.outline
 ---@param indent? string  of the line on which the text begins
 ---@return string
 function render.text(value, indent)
   if type(value) == "string" then return core.whole_text(value) end
-  if type(value) ~= "table" then return tostring(value) end
+  if type(value) ~= "table" then return scalar_text(value) end
   if value.text then return value.text end
   if value.part then return with_marks(value, core.whole_text(value.part)) end
   local items, length, inner = {}, list_length(value), indent and indent .. "  "
