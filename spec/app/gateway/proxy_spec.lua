@@ -1,5 +1,7 @@
 -- slow: needs Chromium and nginx
+local console_page = require "spec.support.console_page"
 local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
 local gateway = require "spec.app.support.gateway"
 local nginx = require "spec.app.support.nginx"
 
@@ -72,6 +74,52 @@ describe("the auction's page", function()
     other:type("#name", "Zoë <b>")
     other:type("#password", "another password\n")
     shows(other, "#notice", "Wrong password.")
+  end)
+
+  it("keeps its standings through later bids and a reload, and says when it is offline or signed out", function()
+    local function copy_with(seconds, file)
+      local code = folders.read(AUCTION):gsub("12 %* 3600", seconds):gsub("LAST_CALL_MS = 20000", "LAST_CALL_MS = 0")
+      folders.write(file, code .. "function Auction:hammer() self:close_at(actor.now()) end\n")
+      return file
+    end
+    local file = copy_with(3600, folders.new() .. "/auction.lua")
+    local node = gateway.serve(file, { secret = gateway.SECRET, args = PAGES })
+    assert.equal(200, (node:post("/auction/lamp/open", { title = "Lamp", seconds = 3600 })))
+    local ann = enter(node.url, "ann")
+    shows(ann, ".price", "$0")
+    bid(ann, 0)
+    shows(ann, "#notice", "Bid at least $1.")
+    bid(ann, 10)
+    shows(ann, ".standing", "You lead")
+    node:post("/wallet/bob/top_up", nil, gateway.as "bob")
+    for amount = 11, 15 do node:post("/auction/lamp/bid", { amount = amount }, gateway.as "bob") end
+    shows(ann, ".price", "$15")
+    assert.equal("Outbid", ann:text ".standing")
+    bid(ann, 20)
+    shows(ann, ".standing", "You lead")
+
+    node.process:signal "stop"
+    eventually(function() return ann:text "#offline":find "no connection" end, gateway.MS)
+    assert.equal("", ann:text ".standing")
+    console_page(ann):picture "auction-offline"
+    node.process:signal "cont"
+    shows(ann, ".standing", "You lead")
+
+    assert.equal(0, gateway.phub { "call", "--at", node.name, "auction:lamp", "hammer" }:wait(gateway.MS).code)
+    shows(ann, ".standing", "You won")
+    ann:ask("/refresh", { now = true })
+    ann.elements = {}
+    shows(ann, ".standing", "You won")
+
+    node.process:kill()
+    eventually(function() return ann:text "#offline":find "no connection" end, gateway.MS)
+    copy_with(4, file)
+    node:start()
+    local cleo = console_page(browser:open(node.url))
+    cleo:type("#name", "cleo")
+    cleo:type("#password", "open sesame\n")
+    cleo:see("Your session has ended", "#notice")
+    assert.equal(1, cleo:count "#login:not([hidden])")
   end)
 
   it("works behind nginx, through a kill of the node that serves its stream", function()
