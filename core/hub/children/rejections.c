@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "hub/reports/faults.h"
 
 enum {
   MOST_RECORDS = 10000, /* a bad deploy shows in far fewer */
@@ -389,6 +390,15 @@ bool ph_hub_next_rejection(ph_hub *h, ph_index_iter *it, ph_rejection *out) {
 bool ph_hub_rejection_of(ph_hub *h, const char *id, size_t len, ph_rejection *out) {
   const record *x = find_key(h, (ph_key){id, len});
   return x && describe(h, x, out);
+}
+
+bool ph_hub_last_fault(ph_hub *h, const char *id, size_t len, ph_last_fault *out) {
+  const record *x = find_key(h, (ph_key){id, len});
+  if (!x || has_ended(h, x, NULL)) return false;
+  describe(h, x, &out->rejection);
+  out->count = x->count;
+  out->age = ph_now(h->env) - x->failed_at;
+  return true;
 }
 
 static const ph_entry *find_failed_migration(ph_hub *h) {

@@ -1,6 +1,8 @@
 local command = require "phub.command"
+local concurrently = require "phub.command.base.concurrently"
 local json = require "phub.inspect.json"
 local link = require "phub.command.base.link"
+local members = require "phub.command.base.members"
 local out = require "phub.command.base.print"
 local sorted_keys = require "phub.internal.sorted_keys"
 
@@ -82,8 +84,13 @@ return {
   notes = "Exits with 1 if it lists a problem, on any reachable node. In a rolling restart, wait for phub ready.",
   asks = true,
   run = function(given, node)
-    local status, err = link.read_status(node, OTHERS_MS)
-    if not status then return command.failed(err) end
+    local answers, errors = concurrently {
+      status = function() return link.read_status(node, OTHERS_MS) end,
+      presence = function() return members.read(node, {}, OTHERS_MS) end,
+    }
+    local status = answers.status
+    if not status then return command.failed(errors.status) end
+    if answers.presence then members.add_other_hubs(node, status, answers.presence, OTHERS_MS) end
     local cluster = node:ask { "identity" }
     status.cluster = cluster and cluster.id
     if given.json then

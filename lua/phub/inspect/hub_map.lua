@@ -1,8 +1,10 @@
 -- The console's view of a hub: its nodes, some children of each, and the latest moves and restarts.
 -- The questions are { "hub_map", name, arguments... }.
+local absences = require "phub.peer.absences"
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local inspect = require "phub.inspect.answers"
+local overview = require "phub.inspect.overview"
 local sorted_keys = require "phub.internal.sorted_keys"
 
 local hub_map = {}
@@ -10,6 +12,8 @@ local hub_map = {}
 local ASK_MS, READ_MS = 700, 8000
 local MAX_IDS = 60 -- for each place
 local MAX_EVENTS = 50
+local TAKEOVER_MS = 20000 -- after a loss, which includes the wait for its leases
+local NOTICE_MS = 500 -- by which a hub may learn of a loss before Lua does
 
 ---@class phub.hub_map.event
 ---@field kind "moved"|"restarted"
@@ -17,6 +21,7 @@ local MAX_EVENTS = 50
 ---@field is_cut? true  the id is longer
 ---@field node string
 ---@field from? string  the node that has handed the child over, if one has
+---@field lost? string  the node after whose loss the child has started here, without a handover
 ---@field time integer  ms since 1970
 ---@field age_ms integer
 
@@ -44,21 +49,35 @@ end
 ---@return string[]
 function hub_map.names() return sorted_keys(find_hubs()) end
 
+-- The registry does not remember where a child has run, so a takeover is known by its time.
+---@param time integer
+---@return string?
+local function node_lost_before(time)
+  for _, loss in ipairs(absences.list) do
+    local is_over = time > math.min(loss.time + TAKEOVER_MS, loss.back_at or math.huge)
+    if not loss.is_meant and time >= loss.time - NOTICE_MS and not is_over then return loss.name end
+  end
+end
+
 ---@param hub_id string
----@return { events: phub.hub_map.event[], moves: integer, restarts: integer }|false
+---@return { events: phub.hub_map.event[], moves: integer, restarts: integer, incarnation: string }|false
 function hub_map.events_here(hub_id)
   local events, moves, restarts = core.hub_recent(hub_id)
   if not events then return false end
   for _, event in ipairs(events) do
     event.node = core.node_self()
+    if event.kind == "moved" and not event.from then event.lost = node_lost_before(event.time) end
     event.age_ms = core.wall() - event.time
   end
-  return { events = events, moves = moves, restarts = restarts }
+  return { events = events, moves = moves, restarts = restarts, incarnation = overview.INCARNATION }
 end
 
+-- The child whose id is the text, and those with events, are always among the ids of their place.
+---@param events phub.hub_map.event[]
 ---@return phub.hub_map.place[]
-local function read_places(hub_id, text)
-  local by_name, places = {}, {}
+local function read_places(hub_id, text, events)
+  local by_name, places, is_preferred = {}, {}, { [text] = true }
+  for _, event in ipairs(events) do is_preferred[event.id] = true end
   inspect.children({ hub = hub_id }, function(ids, place)
     local name = place.node or place.waiting --[[@as string]]
     local known = by_name[name] or { node = place.node, waiting = place.waiting, count = 0, ids = {} }
@@ -66,7 +85,12 @@ local function read_places(hub_id, text)
     for _, id in ipairs(ids) do
       if text == "" or id:find(text, 1, true) then
         known.count = known.count + 1
-        if known.count <= MAX_IDS then table.insert(known.ids, id) end
+        if is_preferred[id] then
+          table.insert(known.ids, 1, id)
+          known.ids[MAX_IDS + 1] = nil
+        elseif known.count <= MAX_IDS then
+          table.insert(known.ids, id)
+        end
       end
     end
   end)
@@ -77,8 +101,9 @@ end
 local function add_events(map, hub_id)
   local answers, failed = ask.all({ "hub_map", "events_here", hub_id }, ASK_MS)
   local events = {}
-  for _, answer in pairs(answers) do
+  for node, answer in pairs(answers) do
     if answer then
+      map.shares[node] = { moves = answer.moves, restarts = answer.restarts, incarnation = answer.incarnation }
       table.move(answer.events, 1, #answer.events, #events + 1, events)
       map.moves = map.moves + answer.moves
       map.restarts = map.restarts + answer.restarts
@@ -94,7 +119,7 @@ end
 ---@return table?, phub.error?
 function hub_map.read_here(hub_id, text)
   local status = inspect.status(ASK_MS)
-  local map = { problems = {}, zones = status.zones, moves = 0, restarts = 0 }
+  local map = { problems = {}, zones = status.zones, moves = 0, restarts = 0, shares = {} }
   for _, hub in ipairs(status.hubs) do
     if hub.id == hub_id then map.hub = hub end
   end
@@ -102,8 +127,8 @@ function hub_map.read_here(hub_id, text)
   for _, problem in ipairs(status.problems) do
     if (problem.hub or hub_id) == hub_id then table.insert(map.problems, problem) end
   end
-  map.places = read_places(hub_id, text)
   add_events(map, hub_id)
+  map.places = read_places(hub_id, text, map.events)
   return map
 end
 

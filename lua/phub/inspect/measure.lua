@@ -65,7 +65,8 @@ local function weigh_hub(hub, tag, keep)
   memory.each_child(hub, tag, function(child, total)
     pids[child.id] = child.pid
     if child.pid then return add(child.owner or child.id, total) end
-    local is_replica = core.get_pid(hub, child.id)
+    local holder = core.child_holder(hub, child.id, 1)
+    local is_replica = holder and holder ~= core.node_self() or core.get_pid(hub, child.id)
     if not is_replica then keep_sleeper(total, child.id) end
   end)
   for _, sleeper in ipairs(sleepers) do add(sleeper[2], sleeper[1]) end

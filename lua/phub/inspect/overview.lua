@@ -6,7 +6,7 @@ local metrics = require "phub.inspect.metrics"
 local overview = {}
 
 local ASK_MS = 1000
-local INCARNATION = tostring(core.once_random()) -- the counters begin at 0 again when the node restarts
+overview.INCARNATION = tostring(core.once_random()) -- the counters begin at 0 again when the node restarts
 
 --- Those of a node without actors.
 ---@return table[]
@@ -15,7 +15,7 @@ function overview.types() return {} end
 ---@return table
 function overview.counters_here()
   return { at = core.now(), version = core.version, metrics = metrics.read(), methods = {}, limits = {},
-    incarnation = INCARNATION }
+    incarnation = overview.INCARNATION }
 end
 
 ---@return table<string, table>  by node

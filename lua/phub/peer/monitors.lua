@@ -1,4 +1,5 @@
 -- The functions that are called when a node comes or goes. phub.node passes the events in, and offers `add` and `remove`.
+local absences = require "phub.peer.absences"
 local core = require "phub.core"
 
 local monitors = {}
@@ -36,6 +37,7 @@ end
 ---@param name string
 ---@param has_left? boolean  true if the node has stopped gracefully
 function monitors.notify(event, name, has_left)
+  if event == "nodedown" then absences.add(name, has_left == true) else absences.note_return(name) end
   for leavers in pairs(leaver_sets) do leavers[name] = has_left or nil end
   for _, monitor in pairs(by_ref) do
     table.insert(monitor.queue, { event, name })

@@ -1,6 +1,7 @@
 /* The children that fail on this node, and the members that are gone, for lua/phub/inspect. */
 #include "hub/reports/rejections.h"
 
+#include "hub/reports/faults.h"
 #include "hub/reports/stats.h"
 #include "hubs/child.h"
 #include "hubs/hubs.h"
@@ -73,6 +74,24 @@ static int child_rejection(lua_State *L) {
   return lph_resting(lph_get(L), L, push_rejection);
 }
 
+static int push_last_fault(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  size_t len;
+  const char *id = luaL_checklstring(L, 2, &len);
+  ph_last_fault last;
+  if (!hub || !ph_hub_last_fault(hub->h, id, len, &last)) return 0;
+  push_group(L, &(group){.example = last.rejection, .count = last.count});
+  lua_pushinteger(L, (lua_Integer)(last.age / PH_MS(1)));
+  lua_setfield(L, -2, "age_ms");
+  return 1;
+}
+
+/* child_last_fault(hub, id) -> phub.rejection with `age_ms`, whose `count` is of the child's faults
+ * in a row; or nothing */
+static int child_last_fault(lua_State *L) {
+  return lph_resting(lph_get(L), L, push_last_fault);
+}
+
 static int hub_has_raised_versions(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   lua_pushboolean(L, hub && ph_hub_has_raised_versions(hub->h));
@@ -129,10 +148,8 @@ static int hub_slow_starts(lua_State *L) {
   return lph_resting(lph_get(L), L, push_starts);
 }
 
-const luaL_Reg lph_rejection_functions[] = {{"hub_rejections", hub_rejections},
-                                            {"child_rejection", child_rejection},
-                                            {"hub_has_raised_versions", hub_has_raised_versions},
-                                            {"hub_unloadable", hub_unloadable},
-                                            {"hub_absent_members", hub_absent_members},
-                                            {"hub_slow_starts", hub_slow_starts},
-                                            {NULL, NULL}};
+const luaL_Reg lph_rejection_functions[] = {
+    {"hub_rejections", hub_rejections},     {"child_rejection", child_rejection},
+    {"child_last_fault", child_last_fault}, {"hub_has_raised_versions", hub_has_raised_versions},
+    {"hub_unloadable", hub_unloadable},     {"hub_absent_members", hub_absent_members},
+    {"hub_slow_starts", hub_slow_starts},   {NULL, NULL}};

@@ -10,6 +10,7 @@ local why = require "phub.inspect.why"
 local inspection = {}
 
 local READ_MS, ANSWER_MS = 3000, 10000
+local MAX_TIMERS = 100
 local IS_ROOT = { state = true, messages = true, children = true }
 
 ---@class phub.inspection.resting  a child without a process
@@ -17,6 +18,8 @@ local IS_ROOT = { state = true, messages = true, children = true }
 ---@field id string
 ---@field waiting? string  see phub.why.answer
 ---@field why string
+---@field wakes? integer  of a sleeper, as os.time
+---@field saved_timers? { name: string, due?: integer, every?: integer }[]  likewise; in ms
 ---@field state? phub.outline  saved by a sleeper
 ---@field part? { path: string, value: phub.outline }
 ---@field cuts phub.outline.cut[]
@@ -49,6 +52,17 @@ function inspection.gaps(failed)
   return texts
 end
 
+---@param timers table<string, { due?: integer, every?: integer }>
+---@return table[]  the next ones
+local function list_timers(timers)
+  local list = {}
+  for i, name in ipairs(sorted_keys(timers)) do
+    list[i] = { name = name, due = timers[name].due, every = timers[name].every }
+  end
+  table.sort(list, function(a, b) return (a.due or math.huge) < (b.due or math.huge) end)
+  return table.move(list, 1, MAX_TIMERS, 1, {})
+end
+
 -- A read of a saved state does not wake its child.
 ---@param child phub.inspection.resting
 ---@param query phub.processes.query
@@ -58,6 +72,7 @@ local function add_saved_state(node, child, query)
   node:ask({ "states", child.hub, { child.id }, READ_MS }, 2 * READ_MS, function(entries) entry = entries[1] end)
   local saved = entry and entry.packed and core.state_unpack(entry.packed)
   if not saved or saved.state == nil then return nil end
+  if not query.root then child.saved_timers = list_timers(saved.timers) end
   local part, err = outline.of_part(saved.state, "state", query.steps or {}, query, child.cuts)
   if query.root then child.part = part else child.state = part and part.value end
   return err
@@ -91,6 +106,7 @@ local function add_child(found, node, answer, query)
   end
   if has_process or query.node and not is_on_node(answer, query.node) then return nil end
   local child = { hub = answer.hub, id = answer.id, waiting = answer.waiting, why = why.text(answer), cuts = {} }
+  child.wakes = (answer.nodes[1] or answer).wakes
   local wants_state = not query.root or query.root == "state"
   local err = answer.waiting == "asleep" and wants_state and add_saved_state(node, child, query) or nil
   if not (err and query.root) then table.insert(found.resting, child) end

@@ -69,17 +69,34 @@ local function check_cluster(name)
   return ("%s is not in %s, where this command has begun"):format(name, clusters.describe(pinned))
 end
 
+--- For a command that manages its links itself: checks that a connected node answers, and is of the pinned cluster.
+---@param name string
+---@return string? problem
+function link.check_answer(name)
+  if pinned then return check_cluster(name) end
+  local _, err = clusters.identify(name, ANSWER_MS)
+  return err and tostring(err)
+end
+
+--- Adds a link.
+---@param target string
+---@return string? problem
+function link.dial(target)
+  local expected = node_options.target(target)
+  if expected then return ("%s: %s"):format(target, expected) end
+  local ok, err = core.node_connect(target, CONNECT_MS)
+  if not ok then return explain(err) end
+end
+
 ---@param target string
 ---@return string? node
 ---@return string? problem
 local function connect(target)
-  local expected = node_options.target(target)
-  if expected then return nil, ("%s: %s"):format(target, expected) end
-  local ok, err = core.node_connect(target, CONNECT_MS)
-  if not ok then return nil, explain(err) end
+  local problem = link.dial(target)
+  if problem then return nil, problem end
   local name = core.node_list()[1]
   if not name then return nil, target .. " has gone" end
-  local problem = check_cluster(name)
+  problem = check_cluster(name)
   if problem then return nil, problem end
   return name
 end

@@ -140,7 +140,7 @@ function list.rank(pids, by, most, keeps_zeros)
   return rows
 end
 
---- Those whose pid, child id, registered name or module contains the text.
+--- Those whose pid, child id, hub, registered name or module contains the text.
 ---@param pids phub.pid[]
 ---@param text string
 ---@return phub.pid[]
@@ -149,7 +149,7 @@ function list.matching(pids, text)
   each(pids, function(pid)
     local view = core.process_view(pid)
     local label = view and table.concat({ core.text(pid), view.id or "", names[view.module] or "", view.kind,
-      table.unpack(view.names) }, "\n")
+      view.own_hub or view.hub or "", table.unpack(view.names) }, "\n")
     if label and label:find(text, 1, true) then found[#found + 1] = pid end
   end)
   return found

@@ -1,0 +1,67 @@
+-- The nodes of a cluster and their hubs, beyond those of the node that a command is connected to.
+local concurrently = require "phub.command.base.concurrently"
+local relayed = require "phub.command.base.relayed"
+local sorted_keys = require "phub.internal.sorted_keys"
+
+local members = {}
+
+local ANSWER_MS = 1300 -- for the node's answer, after its own timeout
+
+-- A node of 0.9.0 cannot tell whether another one has left gracefully.
+---@return phub.presence?, phub.error?
+local function read_from_old_node(node, seen, ms)
+  local status, err = node:ask { "status" }
+  if not status then return nil, err end
+  local questions, nodes = {}, {}
+  for _, name in ipairs(status.nodes) do
+    questions[name] = function() return relayed(node, name):ask({ "hub_map", "names_here" }, ms) end
+  end
+  local hubs = concurrently(questions)
+  for name in pairs(seen) do nodes[name] = { state = "lost" } end
+  for name in pairs(questions) do nodes[name] = { state = hubs[name] and "up" or "silent", hubs = hubs[name] } end
+  return { node = status.node, nodes = nodes }
+end
+
+---@param node phub.command.link|phub.console.node
+---@param seen table<string, phub.presence.state>  by the last call
+---@param ms number  for the other nodes
+---@return phub.presence?, phub.error?
+function members.read(node, seen, ms)
+  local presence, err = node:ask({ "presence", "all", seen, ms }, ms + ANSWER_MS)
+  if err and err.code == "not_supported" then return read_from_old_node(node, seen, ms) end
+  return presence, err
+end
+
+--- A node that runs each hub: the one that has answered, if it does.
+---@param presence phub.presence
+---@return table<string, string>  by hub
+function members.hosts(presence)
+  local hosts = {}
+  for _, name in ipairs(sorted_keys(presence.nodes)) do
+    for _, hub in ipairs(presence.nodes[name].hubs or {}) do
+      if not hosts[hub] or name == presence.node then hosts[hub] = name end
+    end
+  end
+  return hosts
+end
+
+--- Adds the hubs that only other nodes run to `status.hubs`.
+---@param node phub.command.link|phub.console.node
+---@param status phub.inspect.status
+---@param presence phub.presence
+---@param ms number
+function members.add_other_hubs(node, status, presence, ms)
+  local hosts, questions = members.hosts(presence), {}
+  for _, hub in ipairs(status.hubs) do hosts[hub.id] = nil end
+  for _, name in pairs(hosts) do
+    questions[name] = function() return relayed(node, name):ask({ "status" }, ms) end
+  end
+  for name, other in pairs((concurrently(questions))) do
+    for _, hub in ipairs(other.hubs) do
+      if hosts[hub.id] == name then table.insert(status.hubs, hub) end
+    end
+  end
+  table.sort(status.hubs, function(a, b) return a.id < b.id end)
+end
+
+return members
