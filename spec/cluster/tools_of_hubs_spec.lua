@@ -58,7 +58,7 @@ describe("without the application layer,", function()
       local curl = "curl -s -H 'Authorization: Bearer %s' %s %s%s"
       return json.decode((select(2, os_process.sh(curl:format(token, options, address, path), MS))))
     end
-    assert.same({ "rooms" }, fetch("api/hubs", "-d {}").result)
+    assert.same({ { id = "rooms" } }, fetch("api/pulse", "-d {}").result.hubs)
     assert.is_false(fetch("api/script", "-d {}").result)
     assert.equal("not_found", fetch("api/find", "-d {}").error.code)
     assert.equal("not_found", fetch("actors.js", "").error.code)

@@ -1,22 +1,19 @@
 -- slow: needs Chromium
 -- timeout: 600
 -- The console's views of hubs and processes, in a cluster without actors.
--- PHUB_SPEC_SCREENSHOTS=DIRECTORY: also saves pictures of the views in both colour schemes.
-local mime = require "mime"
 local browsers = require "spec.support.browser"
+local console_page = require "spec.support.console_page"
 local consoles = require "spec.support.console"
 local eventually = require "spec.support.eventually"
-local folders = require "spec.support.folders"
 local commands = require "spec.support.commands"
 local size = require "spec.support.size"
 
 local MS = commands.MS
 local MARKUP = [[<img src=x onerror=alert(1)><i>&amp;'#?%41+]]
 local CROWD = size(3000, 100000)
-local PICTURES = os.getenv "PHUB_SPEC_SCREENSHOTS"
 
 describe("the console of a cluster without actors", function()
-  local nodes, console, browser, page = {}, nil, nil, nil
+  local nodes, console, browser, view = {}, nil, nil, nil
 
   local function evaluate(code, node)
     local shell = commands.phub { "shell", "--at", node or nodes[1], "-e", code }
@@ -24,29 +21,11 @@ describe("the console of a cluster without actors", function()
     return shell.out
   end
 
-  local function see(text, selector)
-    eventually(function()
-      local shown = page:run(("return document.querySelector(%q)?.innerText ?? ''"):format(selector or "main"))
-      return shown:find(text, 1, true), ("%s is not in: %s"):format(text, shown)
-    end, MS)
-  end
-
-  local function click(text) eventually(function() return pcall(page.click, page, text) end, MS) end
-
-  local function visit(view)
-    page:run(("history.pushState(null, '', %q); dispatchEvent(new Event('hashchange'))"):format("#/" .. view))
-  end
-
-  local function count(selector) return page:run(("return document.querySelectorAll(%q).length"):format(selector)) end
-
-  local function picture(name)
-    local function emulate(what, how) page:ask("/goog/cdp/execute", { cmd = "Emulation." .. what, params = how }) end
-    for _, scheme in ipairs(PICTURES and { "light", "dark" } or {}) do
-      emulate("setDeviceMetricsOverride", { width = 1280, height = 900, deviceScaleFactor = 1, mobile = false })
-      emulate("setEmulatedMedia", { features = { { name = "prefers-color-scheme", value = scheme } } })
-      folders.write(("%s/%s-%s.png"):format(PICTURES, name, scheme), (mime.unb64(page:ask "/screenshot")))
-    end
-  end
+  local function see(...) view:see(...) end
+  local function click(text) view:click(text) end
+  local function visit(address) view:visit(address) end
+  local function count(selector) return view:count(selector) end
+  local function picture(name) view:picture(name) end
 
   setup(function()
     for i = 1, 2 do nodes[i] = commands.name() .. "@127.0.0.1" end
@@ -61,7 +40,7 @@ describe("the console of a cluster without actors", function()
     end, MS)
     console = consoles.start(nodes[1])
     browser = browsers.start()
-    page = browser:open(console.address)
+    view = console_page(browser:open(console.address))
     see "Hubs"
   end)
 
@@ -87,6 +66,10 @@ describe("the console of a cluster without actors", function()
     see "Waiting for a restart"
     see("1 child waits (backoff)", ".problems")
     picture "problem"
+    visit ""
+    click "1 child waits (backoff)"
+    see "Why children wait"
+    see("no roof", "table")
     evaluate 'phub.stop_child("rooms", "attic")'
   end)
 
@@ -132,6 +115,100 @@ describe("the console of a cluster without actors", function()
     see("leaf 1 restart", ".tree")
   end)
 
+  it("leads from a slow crash loop to its error, its line and its count in one click", function()
+    evaluate [[
+      require "spec.support.inspected".open "boiler"
+      process.register("stoker", process.spawn(function()
+        while true do
+          phub.cast("rooms", "boiler", { "fail", "no coal" })
+          process.sleep(2500)
+        end
+      end))]]
+    visit ""
+    see("boiler crashes", ".problems")
+    picture "crashes-overview"
+    click "boiler"
+    see("no coal", ".notice.bad")
+    see("inspected.lua:", ".notice.bad b")
+    assert.is_true(tonumber(eventually(function() return view:text():match "failed (%d+) times" end, MS)) >= 3)
+    picture "crashes"
+    evaluate 'process.kill(process.whereis "stoker", "kill") phub.stop_child("rooms", "boiler")'
+  end)
+
+  it("shows a new hub of another node, whatever the bytes of its id, with its problems and its processes", function()
+    visit ""
+    evaluate([[
+      process.unlink(assert(phub.start_link { hub_id = "caf\xe9" }).pid)
+      local spec = { id = "oven", start = { "spec.support.inspected", "start", { "crash" } } }
+      phub.start_child("caf\xe9", spec)]], nodes[2])
+    see("caf", "nav")
+    see("caf\u{FFFD}{e9}\t1")
+    see("oven crashes", ".problems")
+    click "oven"
+    see("no roof", ".notice.bad")
+    click "caf"
+    see("oven", ".places")
+    evaluate('phub.stop_child("caf\\xe9", "oven")', nodes[2])
+    visit "processes?text=caf"
+    see("caf", "tbody")
+  end)
+
+  it("reaches every part of a state, also through a binary key and a long one", function()
+    evaluate [[
+      require "spec.support.inspected".open "_private"
+      local fields = { sum = 0.1 + 0.2, ["\xff"] = { ("b"):rep(300) .. "binary end" } }
+      fields[("k"):rep(300) .. "key end"] = ("v"):rep(300) .. "value end"
+      for i = 1, 5 do
+        fields["group" .. i] = {}
+        for k = 1, 25 do fields["group" .. i][k] = ("x"):rep(300) .. i .. "/" .. k end
+      end
+      phub.call("rooms", "_private", { "set", fields })]]
+    view:type("main", "/_private\n")
+    see "sum = 0.30000000000000004"
+    picture "parts"
+    for text, ending in pairs { ["state.group5[25]"] = "x5/25", ["{ff}"] = "binary end", ["[key of <307"] = "key end",
+      ["state[<307"] = "value end" } do
+      visit "process?target=_private"
+      click(text)
+      see(ending)
+    end
+  end)
+
+  it("leads from a child to its tail, which shows messages and replies only on request", function()
+    visit "tail"
+    see "Name a child"
+    assert.equal(0, count ".notice")
+    visit "process?target=_private"
+    see "It is idle"
+    view:type("main header .button", "\n")
+    evaluate [[process.register("caller", process.spawn(function()
+      while true do
+        phub.call("rooms", "_private", { "refuse", "x" })
+        phub.call("rooms", "_private", { "set", { secret = "a  b" } })
+        process.sleep(200)
+      end
+    end))]]
+    see("handle_call", "table")
+    assert.is_nil(view:text():find "secret")
+    view:type(".switch input", " ")
+    see('handle_call(["set",{"secret":"a  b"}])', "table")
+    see("true", "table")
+    picture "messages"
+    evaluate 'process.kill(process.whereis "caller", "kill")'
+  end)
+
+  it("fits a long id on a narrow screen", function()
+    local id = ("w"):rep(1024)
+    evaluate(('require "spec.support.inspected".open %q'):format(id))
+    view:set_screen "narrow"
+    for address, text in pairs { ["hub?hub=rooms"] = "www", processes = "www", ["process?target=" .. id] = "idle" } do
+      visit(address)
+      see(text)
+      assert.is_false(view:is_too_wide(), address)
+    end
+    view:set_screen "light"
+  end)
+
   it("stays small with a crowd of children, and finds one of them", function()
     evaluate(([[
       local specs = {}
@@ -144,5 +221,13 @@ describe("the console of a cluster without actors", function()
     picture "crowd"
     visit "hub?hub=rooms&text=room2999"
     see("room2999", ".places")
+    visit "hub?hub=rooms&text=room2"
+    eventually(function() return (view:text ".places" .. "\n"):find "room2\n" end, MS)
+    visit "hub?hub=rooms"
+    evaluate 'phub.cast("rooms", "room2777", { "fail", "once" })'
+    see("room2777", ".places")
+    evaluate 'phub.stop_child("rooms", "room2777")'
+    view:see_no("room2777", ".places")
+    assert.matches("room2777", view:text "table")
   end)
 end)

@@ -134,7 +134,20 @@ describe("a console", function()
     assert.equal("5", console:ask("call", CALL))
     nodes[1].process:kill()
     assert.equal("5", (eventually(function() return console:ask("call", CALL) end, MS)))
-    assert.equal(nodes[2].name, console:ask("overview").status.node)
+    assert.are_not.equal(nodes[1].name, console:ask("overview").status.node)
+    eventually(function() return console:ask("pulse").states[nodes[1].name] == "lost" end, MS)
+  end)
+
+  it("ranks a sleeper once, although two nodes store it", function()
+    local nodes = gateway.cluster(NEWSLETTER)
+    local console = consoles.start(nodes[1].name)
+    assert.equal(200, (nodes[1]:post("/archive/a/put", {})))
+    eventually(function() return console:ask("why", { hub = "actors", id = "archive:a" }).waiting == "asleep" end, MS)
+    local rows = eventually(function()
+      local answer = console:ask "largest"
+      return not answer.silent[1] and answer.rows
+    end, MS)
+    assert.same({ 1, "archive:a" }, { #rows, rows[1].id })
   end)
 
   it("of phub serve --dev can write, outlasts a reload, and stays out of the log and the metrics", function()

@@ -33,3 +33,12 @@ function Job:keep(value)
   actor.rows "notes":append(value)
   return { value, math.huge, 0 / 0, 3.0 }
 end
+
+local Sleeper = actor("sleeper", { sleep_after = 1000 })
+
+function Sleeper:set(time)
+  self.is_set = true
+  actor.at(time, "ring")
+end
+
+function Sleeper.ring() end

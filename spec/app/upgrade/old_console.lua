@@ -53,3 +53,24 @@ for _, asked in ipairs { old, new } do
     check_abandon(console, job_on(console, holder), "spoil", "same")
   end
 end
+
+-- The views that have new reads.
+local BOTH_UP = { [old.name] = "up", [new.name] = "up" }
+local at_old = consoles.start(old.name, "--write")
+for _, console in ipairs { at_old, consoles.start(new.name, "--write") } do
+  eventually(function()
+    local pulse = console:ask "pulse"
+    return assert.same({ BOTH_UP, { { id = "actors" } } }, { pulse.states, pulse.hubs })
+  end, MS)
+  assert.equal("actors", console:ask "overview".status.hubs[1].id)
+  assert.is_number(console:ask("hub", { hub = "actors", text = "" }).counts.moves)
+  for _, holder in ipairs { old, new } do
+    local id = job_on(console, holder)
+    assert.equal(id, console:ask("inspect", { target = id, hub = "", path = "", skip = 0 }).reports[1].id)
+  end
+end
+assert.equal(0, commands.phub { "status", "--at", old.name }:wait(MS).code)
+old.process:kill()
+local pulse = eventually(function() return at_old:ask "pulse" end, MS)
+assert.equal(new.name, pulse.node)
+eventually(function() return at_old:ask "pulse".states[old.name] == "lost" end, MS)

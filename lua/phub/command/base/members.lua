@@ -32,14 +32,15 @@ function members.read(node, seen, ms)
   return presence, err
 end
 
---- A node that runs each hub: the one that has answered, if it does.
+--- A node that runs each hub: preferably the one that has answered, and else one that is up.
 ---@param presence phub.presence
 ---@return table<string, string>  by hub
 function members.hosts(presence)
   local hosts = {}
   for _, name in ipairs(sorted_keys(presence.nodes)) do
     for _, hub in ipairs(presence.nodes[name].hubs or {}) do
-      if not hosts[hub] or name == presence.node then hosts[hub] = name end
+      local has_good_host = hosts[hub] and presence.nodes[hosts[hub]].state == "up"
+      if not has_good_host or name == presence.node then hosts[hub] = name end
     end
   end
   return hosts

@@ -1,24 +1,166 @@
 -- The console's link to the cluster. It is opened for a question, also after a node has gone, and closed when it is idle,
 -- so that a forgotten console does not even send heartbeats. A question is never repeated, since it may be a write.
+local clusters = require "phub.command.base.clusters"
 local core = require "phub.core"
 local link = require "phub.command.base.link"
+local node_options = require "phub.internal.node_options"
+local relayed = require "phub.command.base.relayed"
+local sorted_keys = require "phub.internal.sorted_keys"
 
-local IDLE_MS = 5000
+local IDLE_MS, ANSWER_MS, POLL_MS = 5000, 10000, 10
+local HEAD_START_MS = 500 -- of each target, before the next one is tried beside it
+local IS_WILDCARD = { ["0.0.0.0"] = true, ["[::]"] = true }
 
 ---@class phub.console.node
 ---@field ask fun(self: any, question: table, timeout?: number, each?: function): any, phub.error?
 
----@class phub.console.connection : phub.console.node
----@field package targets string  as for --at
+---@class phub.console.link : phub.console.node
+---@field node string  that is asked
+---@field learn fun(self: any, presence: phub.presence)  notes the members, which may take that node's place
+---@field replace fun(self: any): boolean  turns to another node, if one answers
+
+---@class phub.console.search
+---@field suspect? string  a node that is connected, and does not answer
+---@field attempts integer  that are under way
+---@field found? string
+---@field problem? string  of the last attempt that has failed
+---@field is_over? true
+
+---@class phub.console.connection : phub.console.link
+---@field package cluster phub.cluster_identity
+---@field package targets string[]  of --at
+---@field package addresses table<string, string|false>  of the members by name; false: it is being asked
+---@field package search? phub.console.search
 ---@field package pending integer  questions
 ---@field package used_at number
 local Connection = {}
 Connection.__index = Connection
 
+-- ---- Members
+
+-- A node that listens on all interfaces is reached at the host in its name.
+---@param name string
+---@param address? string
+---@return string
+local function target_of(name, address)
+  local host, port = (address or ""):match "^(.*):(%d+)$"
+  if IS_WILDCARD[host] then return name:match "@(.*)" .. ":" .. port end
+  return address or name
+end
+
+-- For a node of 0.9.0, which has its address only in its status.
+---@param self phub.console.connection
+---@param name string
+local function ask_address(self, name)
+  self.addresses[name] = false
+  core.spawn(function()
+    local status = relayed(self, name):ask { "status" }
+    self.addresses[name] = status and target_of(name, status.address)
+  end)
+end
+
+---@param presence phub.presence
+function Connection:learn(presence)
+  for name in pairs(self.addresses) do
+    if not presence.nodes[name] then self.addresses[name] = nil end
+  end
+  for name, member in pairs(presence.nodes) do
+    local has_joined = member.state == "up" and not clusters.has_node(self.cluster, name)
+    if has_joined then table.insert(self.cluster.nodes, name) end
+    if member.address then
+      self.addresses[name] = target_of(name, member.address)
+    elseif member.state == "up" and self.addresses[name] == nil then
+      ask_address(self, name)
+    end
+  end
+end
+
+-- The name finds a node of this host that has restarted on another port.
+---@param self phub.console.connection
+---@return string[]
+local function list_targets(self)
+  local list, is_listed = {}, {}
+  local function add(target)
+    if not target or is_listed[target] then return end
+    is_listed[target] = true
+    table.insert(list, target)
+  end
+  for _, target in ipairs(self.targets) do add(target) end
+  for _, name in ipairs(sorted_keys(self.addresses)) do add(self.addresses[name]) end
+  for _, name in ipairs(sorted_keys(self.addresses)) do add(name) end
+  return list
+end
+
+-- ---- The search for a node
+
+---@param search phub.console.search
+---@param target string
+local function attempt(search, target)
+  local problem = link.dial(target)
+  for _, name in ipairs(problem and {} or core.node_list()) do
+    if name ~= search.suspect and not search.found then
+      problem = link.check_answer(name)
+      if not problem then search.found = search.found or name end
+    end
+  end
+  search.problem = problem or search.problem
+  search.attempts = search.attempts - 1
+end
+
+---@param search phub.console.search
+---@param ms number
+local function await_attempts(search, ms)
+  local deadline = core.now() + ms
+  while not search.found and search.attempts > 0 and core.now() < deadline do core.sleep(POLL_MS) end
+end
+
+-- Closing the other links also ends the questions that wait for a silent node.
+---@param self phub.console.connection
+---@param search phub.console.search
+local function run_search(self, search)
+  for _, target in ipairs(list_targets(self)) do
+    if search.found then break end
+    search.attempts = search.attempts + 1
+    assert(core.spawn(function() attempt(search, target) end))
+    await_attempts(search, HEAD_START_MS)
+  end
+  await_attempts(search, math.huge)
+  self.node = search.found or self.node
+  for _, name in ipairs(search.found and core.node_list() or {}) do
+    if name ~= search.found then core.node_disconnect(name) end
+  end
+  self.search = nil
+  search.is_over = true
+end
+
+-- All requests share one search. It has a process of its own, so that it outlasts the request that has begun it.
+---@param self phub.console.connection
+---@param suspect? string
+---@return phub.console.search
+local function find_node(self, suspect)
+  local search = self.search
+  if not search then
+    search = { suspect = suspect, attempts = 0 }
+    self.search = search
+    assert(core.spawn(function() run_search(self, search) end))
+  end
+  while not search.is_over do core.sleep(POLL_MS) end
+  return search
+end
+
+-- ---- Questions
+
 -- Ends one question.
 function Connection:__close()
   self.pending = self.pending - 1
   self.used_at = core.now()
+end
+
+---@return boolean
+function Connection:replace()
+  self.pending = self.pending + 1
+  local _ <close> = self
+  return find_node(self, clusters.is_connected(self.node) and self.node or nil).found ~= nil
 end
 
 ---@param question table
@@ -28,9 +170,11 @@ end
 function Connection:ask(question, timeout, each)
   self.pending = self.pending + 1
   local _ <close> = self
-  local node, problem = link.open(self.targets)
-  if not node then return nil, core.error("noconnection", problem) end
-  return node:ask(question, timeout, each)
+  if not clusters.is_connected(self.node) then
+    local search = find_node(self)
+    if not search.found then return nil, core.error("noconnection", search.problem or "no node answers") end
+  end
+  return link.ask(self, question, timeout or ANSWER_MS, each)
 end
 
 ---@param self phub.console.connection
@@ -43,10 +187,12 @@ local function close_when_idle(self)
   end
 end
 
+---@param cluster phub.cluster_identity  of the node that is connected. It gains the members that join later
 ---@param targets string  as for --at
 ---@return phub.console.connection
-function Connection.new(targets)
-  local self = setmetatable({ targets = targets, pending = 0, used_at = core.now() }, Connection)
+function Connection.new(cluster, targets)
+  local self = setmetatable({ node = cluster.nodes[1], cluster = cluster, targets = node_options.split_targets(targets),
+    addresses = {}, pending = 0, used_at = core.now() }, Connection)
   core.spawn(function() close_when_idle(self) end)
   return self
 end

@@ -2,7 +2,7 @@
 --
 -- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua, processes.lua or the
 -- application layer's views. These ask a node: through connection.lua, or directly under `phub serve --dev`. Nothing is
--- asked unless the page asks.
+-- asked after the start unless the page asks.
 local clusters = require "phub.command.base.clusters"
 local command = require "phub.command"
 local link = require "phub.command.base.link"
@@ -21,11 +21,12 @@ local function run(given, node)
   local cluster, problem = link.identify(node)
   if not cluster then return command.failed(assert(problem)) end
   if given.write then link.pin(cluster) end
-  local connection = require "phub.command.console.connection".new(link.fallbacks(cluster, given.at))
+  local connection = require "phub.command.console.connection".new(cluster, link.fallbacks(cluster, given.at))
   local console, failure = require "phub.command.console.server".start {
-    port = port, node = connection, can_write = given.write == true, cluster = clusters.describe(cluster),
+    port = port, link = connection, can_write = given.write == true, cluster = clusters.describe(cluster),
   }
   if not console then return command.failed(assert(failure)) end
+  console.cluster:read_presence() -- so that the present members can stand in, also if no page is open yet
   if given.json then
     out.json { url = console.url }
   else

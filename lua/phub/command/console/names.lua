@@ -4,7 +4,8 @@ local names = {}
 
 local MARK = "\u{FFFD}"
 local ESCAPE = MARK .. "{(%x%x)}"
-local IS_NAME = { id = true, child = true, name = true, owner = true, actor = true, target = true, sender = true }
+local IS_NAME = { id = true, child = true, name = true, owner = true, actor = true, target = true, sender = true,
+  hub = true, path = true }
 
 ---@param text string
 ---@return string

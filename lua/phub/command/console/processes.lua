@@ -1,16 +1,21 @@
 -- The console's requests about hubs and processes. They change nothing, and wake no child.
 --
 -- Values are sent as the text that `phub inspect` prints.
+local concurrently = require "phub.command.base.concurrently"
 local core = require "phub.core"
 local inspection = require "phub.command.base.inspection"
 local out = require "phub.command.base.print"
 local render = require "phub.inspect.values.render"
 local schema = require "phub.internal.schema"
+local sorted_keys = require "phub.internal.sorted_keys"
+local why = require "phub.inspect.why"
 
 local requests = {} ---@type table<string, phub.console.request>
 
 local ANSWER_MS = 30000
 local ROWS = 100
+local EXPLAINED = 5 -- children that wait for the same reason
+local IS_ROUTINE = { asleep = true, moving = true }
 local IS_MEASURE = { busy = true, memory = true, mailbox = true, received = true }
 
 local function is_text(value) return type(value) ~= "string" and "a string" or nil end
@@ -25,13 +30,37 @@ local function named(names)
   return list
 end
 
-requests.hubs = { fields = {}, run = function(node) return node:ask { "hub_map", "names" } end }
+---@param node phub.console.node
+---@param hub string
+---@param places phub.hub_map.place[]
+---@return { id: string, text: string }[]
+local function explain_waits(node, hub, places)
+  local questions, waits = {}, {}
+  for _, place in ipairs(places) do
+    local is_problem = place.waiting and not IS_ROUTINE[place.waiting]
+    for i = 1, is_problem and math.min(#place.ids, EXPLAINED) or 0 do
+      local id = place.ids[i]
+      questions[id] = function() return node:ask { "why", id, hub } end
+    end
+  end
+  for id, answers in pairs((concurrently(questions))) do
+    if answers[1] and answers[1].waiting then table.insert(waits, { id = id, text = why.text(answers[1]) }) end
+  end
+  table.sort(waits, function(a, b) return a.id < b.id end)
+  return waits
+end
 
-requests.hub = { fields = { hub = is_text, text = is_text }, run = function(node, given)
+requests.hub = { fields = { hub = is_text, text = is_text }, run = function(_, given, cluster)
+  local node, problem = cluster:node_with(given.hub)
+  if not node then return nil, problem end
   local map, err = node:ask({ "hub_map", "read", given.hub, given.text }, ANSWER_MS)
   if not map then return nil, err end
+  map.waits = explain_waits(node, given.hub, map.places)
+  map.counts = map.shares and cluster:tally(given.hub, map.shares) or { moves = map.moves, restarts = map.restarts }
   for _, place in ipairs(map.places) do place.ids = named(place.ids) end
   map.gaps = inspection.gaps(map.failed)
+  map.silent = sorted_keys(map.failed)
+  map.members = cluster:members_of(given.hub)
   map.failed = nil
   return map
 end }
@@ -65,16 +94,42 @@ local function describe(report)
   end
 end
 
+-- The log has the error that the hub has not kept, and all that a node of 0.9.0 can tell.
+---@param child table  a report or a resting child, which gains `faults` and `log`
+---@param cluster phub.console.cluster
+local function add_faults(child, cluster)
+  local node = cluster:node_with(child.hub)
+  if not node then return end
+  local faults, err = node:ask { "faults", "all", child.hub, child.id }
+  child.faults = faults or nil
+  local needs_log = err and err.code == "not_supported" or faults and not faults.error
+  if needs_log then child.log = node:ask { "traces", child.id, child.hub } end
+end
+
+-- Only a node that runs its hub finds a child that sleeps in a database.
+---@param cluster phub.console.cluster
+---@return phub.inspection?, phub.error?
+local function find(cluster, target, query)
+  local found, err
+  for _, node in ipairs(cluster:nodes_with_all_hubs()) do
+    found, err = inspection.read(node, target, query)
+    if not found or found.reports[1] or found.resting[1] then break end
+  end
+  return found, err
+end
+
 local INSPECT_FIELDS = { target = is_text, hub = is_text, path = is_text, skip = schema.integer(0, 1 << 40) }
 
-requests.inspect = { fields = INSPECT_FIELDS, run = function(node, given)
+requests.inspect = { fields = INSPECT_FIELDS, run = function(_, given, cluster)
   local query = { hub = unless_empty(given.hub), skip = given.skip > 0 and given.skip or nil }
   local problem = inspection.set_path(query, unless_empty(given.path))
   if problem then return nil, core.error("invalid_argument", problem) end
-  local found, err = inspection.read(node, given.target, query)
+  local found, err = find(cluster, given.target, query)
   if not found then return nil, err end
   for _, report in ipairs(found.reports) do describe(report) end
   for _, child in ipairs(found.resting) do describe(child) end
+  local child = found.reports[1] or found.resting[1]
+  if child and child.id and not query.root then add_faults(child, cluster) end
   return found
 end }
 

@@ -1,9 +1,14 @@
 -- The console's requests about the whole cluster. They change nothing, and wake no child.
 local collect = require "phub.command.console.collect"
+local concurrently = require "phub.command.base.concurrently"
+local core = require "phub.core"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.base.lines"
 local link = require "phub.command.base.link"
+local members = require "phub.command.base.members"
 local schema = require "phub.internal.schema"
+local sorted_keys = require "phub.internal.sorted_keys"
+local state_json = require "phub.command.state.json"
 
 local reads = {} ---@type table<string, phub.console.request>
 
@@ -13,11 +18,25 @@ local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
 
 local function is_text(value) return type(value) ~= "string" and "a string" or nil end
 
-reads.overview = { fields = {}, run = function(node)
-  local status, err = link.read_status(node, STATUS_MS)
-  if not status then return nil, err end
-  local counters, problem = node:ask { "overview", "counters" }
-  return { status = status, counters = counters }, problem
+reads.pulse = { fields = {}, run = function(_, _, cluster)
+  local presence, err = cluster:read_presence()
+  if not presence then return nil, err end
+  local states, hubs = json.object {}, {}
+  for name, member in pairs(presence.nodes) do states[name] = member.state end
+  for i, id in ipairs(sorted_keys(members.hosts(presence))) do hubs[i] = { id = id } end
+  return { node = presence.node, states = states, hubs = hubs }
+end }
+
+reads.overview = { fields = {}, run = function(node, _, cluster)
+  local presence, err = cluster:recent_presence()
+  if not presence then return nil, err end
+  local answers, errors = concurrently {
+    status = function() return link.read_status(node, STATUS_MS) end,
+    counters = function() return node:ask { "overview", "counters" } end,
+  }
+  if next(errors) then return nil, errors.status or errors.counters end
+  members.add_other_hubs(node, answers.status, presence, ANSWER_MS)
+  return answers
 end }
 
 reads.busiest = { fields = {}, run = function(node) return node:ask { "measure", "busy", {} } end }
@@ -27,19 +46,36 @@ reads.stored = { fields = {}, run = function(node)
 end }
 reads.memory = { fields = {}, run = function(node) return node:ask({ "memory", MEMORY_MS }, MEMORY_MS + ANSWER_MS) end }
 
+-- A message may hold what no state can, such as a reference.
+---@param value any
+---@return string
+local function value_text(value)
+  if value == core.json_null then return state_json.text(nil) end
+  local ok, text = pcall(state_json.text, value)
+  local is_readable = ok and not text:find('{"$packed":', 1, true)
+  return is_readable and text or lines.value(value)
+end
+
 ---@param line phub.tail.line
 ---@return table
 local function tail_line(line)
-  return { time = line.time, number = line.number, node = line.node, actor = line.actor, method = line.method,
+  local shown = { time = line.time, number = line.number, node = line.node, actor = line.actor, method = line.method,
     sender = line.sender, outcome = line.outcome, text = lines.outcome(line), ms = line.ms,
-    is_server = line.is_server }
+    is_server = line.is_server, hub = line.hub }
+  if not line.args then return shown end
+  shown.args = {}
+  for i, arg in ipairs(line.args) do shown.args[i] = value_text(arg) end
+  if line.result ~= nil then shown.result = value_text(line.result) end
+  return shown
 end
 
+local TAIL_FIELDS = { reader = schema.string(64), target = is_text, cursors = is_text, has_args = schema.boolean }
+
 -- The cursors are text for the page, since they hold 64-bit integers.
-reads.tail = { fields = { reader = schema.string(64), target = is_text, cursors = is_text }, run = function(node, given)
+reads.tail = { fields = TAIL_FIELDS, defaults = { has_args = false }, run = function(node, given)
   local cursors = require "phub.command.base.value".parse(given.cursors)
   if type(cursors) ~= "table" then cursors = {} end
-  local filter = { target = given.target ~= "" and given.target or nil }
+  local filter = { target = given.target ~= "" and given.target or nil, has_args = given.has_args or nil }
   local found, answer, err = collect(node, { "tail", "poll", "console " .. given.reader, filter, cursors })
   if err then return nil, err end
   local lost = 0

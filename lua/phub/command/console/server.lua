@@ -1,4 +1,5 @@
 -- The console's HTTP server. It serves the page's files to everyone on this machine, and POST /api/NAME only with the token.
+local Cluster = require "phub.command.console.cluster"
 local command = require "phub.command"
 local core = require "phub.core"
 local json = require "phub.inspect.json"
@@ -14,15 +15,17 @@ local server = {}
 ---@class phub.console.options
 ---@field port integer  0: a free one
 ---@field token? string  default: a random one
----@field node phub.console.node
+---@field link phub.console.link
 ---@field can_write boolean
 ---@field cluster? string  for confirmations; nil inside a node
 
 ---@class phub.console.request
----@field fields table<string, phub.schema.rule>  of the body; all are required
----@field run fun(node: phub.console.node, given: table): any, phub.error?
+---@field fields table<string, phub.schema.rule>  of the body; all are required, unless they have a default
+---@field defaults? table<string, any>
+---@field run fun(node: phub.console.node, given: table, cluster: phub.console.cluster): any, phub.error?
 
----@class phub.console.views  of the application layer
+---@class phub.console.views  of the application layer. They ask a node that runs their `hub`, or `default_hub`
+---@field default_hub? string
 ---@field reads table<string, phub.console.request>
 ---@field writes table<string, phub.console.request>  these need --write
 ---@field folder? string  with more files of the page
@@ -86,12 +89,14 @@ local function serve_file(target)
 end
 
 ---@param body string
----@param fields table<string, phub.schema.rule>
+---@param request phub.console.request
 ---@return table?, string? problem
-local function parse(body, fields)
+local function parse(body, request)
+  local fields, defaults = request.fields, request.defaults or {}
   local given, problem = value.parse(body, "the request")
   if type(given) ~= "table" then return nil, problem or "an object expected" end
   for name in pairs(fields) do
+    if given[name] == nil then given[name] = defaults[name] end
     if given[name] == nil then return nil, name .. ": missing" end
   end
   names.restore(given)
@@ -100,29 +105,52 @@ local function parse(body, fields)
   return given
 end
 
+---@param request phub.console.request
+---@param is_added boolean
+---@param given table
+---@param cluster phub.console.cluster
+---@return any, phub.error?
+local function run(request, is_added, given, cluster)
+  local node, err = cluster.link, nil ---@type phub.console.node?, phub.error?
+  if is_added then node, err = cluster:node_with(assert(given.hub or added.default_hub)) end
+  if not node then return nil, err end
+  return request.run(node, given, cluster)
+end
+
+---@param err phub.error
+---@return phub.httpd.response
+local function report(err)
+  local message = err.suspended and err.message or tostring(err)
+  local fields = { code = err.code, message = message, suspended = err.suspended, rolled_back = err.rolled_back }
+  return respond(422, "application/json", json.encode { error = fields })
+end
+
 ---@param options phub.console.options
+---@param cluster phub.console.cluster
 ---@param name string
 ---@param body string
 ---@return phub.httpd.response
-local function serve_api(options, name, body)
-  local request = OWN[name] or reads[name] or processes[name] or added.reads[name] or added.writes[name]
+local function serve_api(options, cluster, name, body)
+  local of_application = added.reads[name] or added.writes[name]
+  local request = OWN[name] or reads[name] or processes[name] or of_application
   if not request then return refuse(404, "not_found", "there is no such request") end
   if added.writes[name] and not options.can_write then
     return refuse(403, "read_only", "this console is read-only: start it with --write")
   end
-  local given, problem = parse(body, request.fields)
+  local given, problem = parse(body, request)
   if not given then return refuse(400, "invalid_argument", problem) end
-  local ok, result, err = pcall(request.run, options.node, given)
+  local ok, result, err = pcall(run, request, request == of_application, given, cluster)
   if not ok then return refuse(500, "exit", tostring(result)) end
-  if err then return refuse(422, err.code, tostring(err)) end
+  if err then return report(err) end
   local answer = { result = names.escape(result), can_write = options.can_write, cluster = options.cluster }
   return respond(200, "application/json", json.encode(answer))
 end
 
 ---@param options phub.console.options
----@return { port: integer, token: string, url: string }?, phub.error?
+---@return { port: integer, token: string, url: string, cluster: phub.console.cluster }?, phub.error?
 function server.start(options)
   local token = options.token or core.hex_encode(core.random_bytes(TOKEN_BYTES))
+  local cluster = Cluster.new(options.link)
 
   ---@param request phub.httpd.request
   local function handle(request)
@@ -134,7 +162,7 @@ function server.start(options)
     if not core.equals_secret(request.headers.authorization or "", "Bearer " .. token) then
       return refuse(401, "unauthorized", "The token is missing or outdated. Open the address that phub has printed.")
     end
-    return serve_api(options, name, request.body)
+    return serve_api(options, cluster, name, request.body)
   end
 
   local config = {
@@ -144,7 +172,7 @@ function server.start(options)
   local started, err = Server.start(config, { handle = handle, refuse = refuse, count = function() end })
   if not started then return nil, err end
   local url = ("http://%s/#token=%s"):format(started.address, token)
-  return { port = math.tointeger(started.address:match "%d+$"), token = token, url = url }
+  return { port = math.tointeger(started.address:match "%d+$"), token = token, url = url, cluster = cluster }
 end
 
 return server

@@ -284,10 +284,11 @@ end
 
 --- The value for a result of state_json.text.
 ---@param text string
+---@param name? string  what a problem calls the text
 ---@return any
 ---@return string? problem
-function state_json.parse(text)
-  local parsed, problem = value.parse(text, "the state", JSON_RULES)
+function state_json.parse(text, name)
+  local parsed, problem = value.parse(text, name or "the state", JSON_RULES)
   if problem then return nil, "invalid JSON: " .. problem end
   local ok, result = pcall(untag_whole, parsed)
   if ok then return result end

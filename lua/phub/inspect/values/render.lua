@@ -61,7 +61,7 @@ local function is_flat_list(node)
 end
 
 -- `tostring` keeps only 14 digits of a float.
----@param value number|boolean
+---@param value any  a number or a boolean
 ---@return string
 local function scalar_text(value)
   local text = tostring(value)

@@ -18,6 +18,7 @@ function console.views()
   return {
     reads = require "phub.app.command.console.reads",
     writes = require "phub.app.command.console.writes",
+    default_hub = require "phub.internal.actor_names".HUB,
     folder = PAGE,
     script = "application.js",
   }

@@ -1,15 +1,14 @@
 -- The console's requests that need --write.
 local actor_names = require "phub.internal.actor_names"
 local core = require "phub.core"
-local json = require "phub.inspect.json"
 local runs = require "phub.app.command.base.runs"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state.json"
-local value = require "phub.command.base.value"
 
 local writes = {} ---@type table<string, phub.console.request>
 
 local WRITE_MS, ANSWER_MS = 10000, 5000
+local FIRST_MS = 1500 -- after which a call looks whether its actor is suspended
 local NAME, TEXT = schema.string(1024), schema.string(16 << 20)
 
 ---@param problem? string
@@ -20,11 +19,11 @@ local function refuse(problem) return nil, core.error("invalid_argument", proble
 ---@param args string|table
 ---@return any[]?, string? problem
 local function parse_arguments(args)
-  if type(args) == "string" then return value.parse("[" .. args .. "]", "the arguments") end
+  if type(args) == "string" then return state_json.parse("[" .. args .. "]", "the arguments") end
   local values = {}
   for i, text in ipairs(args) do
     if text ~= "" then
-      local parsed, problem = value.parse(tostring(text), "argument " .. i)
+      local parsed, problem = state_json.parse(tostring(text), "argument " .. i)
       if problem then return nil, problem end
       values[i] = parsed
     end
@@ -34,15 +33,43 @@ end
 
 local function is_arguments(args) return type(args) ~= "string" and schema.table(args) or nil end
 
+-- A call with a key waits for a suspended actor, so its own error is only a timeout.
+---@param node phub.console.node
+---@param id string
+---@return phub.error?
+local function find_suspension(node, id)
+  local answer = runs.find(node, id, actor_names.HUB)
+  local holder = answer and answer.nodes[1]
+  local run = runs.list(holder and holder.once)[1]
+  if not run or run.kind ~= "suspended" then return nil end
+  local err = core.error("timeout", ("%s is suspended in %s: %s"):format(id, run.message, run.error))
+  err.suspended = true
+  return err
+end
+
+---@param node phub.console.node
+---@param call phub.actor.command.call  has a key, so it can be repeated
+---@return table|false|nil, phub.error?
+local function send_call(node, call)
+  local answer, err
+  for _, ms in ipairs { FIRST_MS, WRITE_MS - FIRST_MS } do
+    call.options.timeout = ms
+    answer, err = node:ask({ "call_actor", call }, ms + ANSWER_MS)
+    if not err or err.code ~= "timeout" then break end
+    local suspension = find_suspension(node, call.id)
+    if suspension then return nil, suspension end
+  end
+  return answer, err
+end
+
 writes.call = { fields = { id = NAME, method = NAME, args = is_arguments, key = NAME }, run = function(node, given)
   local values, problem = parse_arguments(given.args)
   if not values then return refuse(problem) end
-  local options = { timeout = WRITE_MS, key = given.key }
-  local call = { id = given.id, method = given.method, values = values, options = options }
-  local answer, err = node:ask({ "call_actor", call }, WRITE_MS + ANSWER_MS)
+  local call = { id = given.id, method = given.method, values = values, options = { key = given.key } }
+  local answer, err = send_call(node, call)
   if err then return nil, err end
   if not answer then return refuse(given.id .. " is not TYPE:NAME for an actor type") end
-  return json.encode(answer[1])
+  return state_json.text(answer[1])
 end }
 
 writes.set_state = { fields = { id = NAME, text = TEXT, revision = NAME }, run = function(node, given)

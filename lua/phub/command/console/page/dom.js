@@ -36,6 +36,7 @@ export function url(view, params = {}) {
 }
 
 export const link = (view, params, ...text) => h('a', { href: url(view, params) }, text);
+export const hubLink = hub => link('hub', { hub }, hub);
 export const runLink = (id, hub, text = id) => link('run', { id, hub: hub !== 'actors' && hub }, text);
 
 // Tasks have only a run to show, and the children of other hubs a process.
@@ -54,8 +55,12 @@ export const tile = (count, text) => h('div.card.tile', {}, h('b', {}, number(co
 
 const TONES = { ok: 'good', done: 'good', up: 'good', awake: 'good', running: 'good', refused: 'warn', warning: 'warn',
   pending: 'warn', drained: 'warn', failed: 'bad', suspended: 'bad', critical: 'bad', silent: 'bad', down: 'bad',
-  moved: 'accent', restarted: 'warn', computing: 'accent', calling: 'warn', killed: 'bad' };
+  lost: 'bad', stopped: 'warn', 'taken over': 'bad', moved: 'accent', restarted: 'warn', computing: 'accent', calling: 'warn', killed: 'bad' };
 export const badge = (kind, text = kind) => h(`span.badge.${TONES[kind] ?? 'plain'}`, {}, text);
+
+// A claim that holds only while the view is current. The style sheet shows one of the two.
+export const unlessStale = (claim, doubt) => [h('span.if-current', {}, claim), h('span.if-stale', {}, doubt)];
+export const stateBadge = (state, text) => unlessStale(badge(state, text), badge('unknown'));
 
 export function table(headings, rows, emptyText) {
   if (!rows.length) return empty(emptyText);
@@ -105,27 +110,4 @@ export function due(ms) {
   if (ms == null) return 'never';
   const left = ms - Date.now();
   return [time(ms), ' ', muted(left < 0 ? `${duration(-left)} ago` : `in ${duration(left)}`)];
-}
-
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*":?|\{\}|\[\]|[{}[\],]|[^"{}[\],\s]+|\s+/g;
-const MAX_COLOURED = 50000; // characters
-
-// Indents compact JSON without parsing it, which would round large integers and turn 1.0 into 1.
-export function indent(text) {
-  let depth = 0;
-  const newline = change => `\n${'  '.repeat(depth += change)}`;
-  return text.replace(TOKEN, token => {
-    if (token === '{' || token === '[') return token + newline(1);
-    if (token === '}' || token === ']') return newline(-1) + token;
-    if (token === ',') return token + newline(0);
-    return token.endsWith(':') ? `${token} ` : token;
-  });
-}
-
-export function json(text) {
-  if (text.length > MAX_COLOURED) return code(text);
-  return code(text.match(TOKEN).map(token => {
-    if (token.endsWith('"')) return h('span.string', {}, token);
-    return /^[\w-]/.test(token) ? h('span.literal', {}, token) : token;
-  }));
 }

@@ -1,7 +1,8 @@
 // Shows the view that the address names. A view is a function of the URL's parameters and of a signal that ends it.
-import { adoptToken, ask, live, session } from './api.js';
+import { adoptToken, ask, session } from './api.js';
 import { empty, h, update, url } from './dom.js';
 import { hub } from './hub.js';
+import { frame, live, startPulse } from './live.js';
 import { overview } from './overview.js';
 import { process, processes } from './processes.js';
 import { tail } from './tail.js';
@@ -12,7 +13,13 @@ const main = document.querySelector('main');
 const jump = document.querySelector('#jump');
 let shown = new AbortController();
 
-function showNavigation(name, params) {
+function route() {
+  const [, name, query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/);
+  return { name, params: Object.fromEntries(new URLSearchParams(query)) };
+}
+
+function showNavigation() {
+  const { name, params } = route();
   const item = (href, text, isCurrent) => h('a', { href, 'aria-current': isCurrent && 'page' }, text);
   const current = params.type ?? params.id?.split(':')[0];
   const hasActors = session.types.length > 0;
@@ -37,30 +44,34 @@ async function loadApplication(signal) {
   return application;
 }
 
+async function loadTypes(signal) {
+  if (session.application === undefined) session.application = await loadApplication(signal);
+  if (session.application) session.types = await ask('types', {}, signal);
+}
+
 function show() {
   adoptToken();
   shown.abort();
   shown = new AbortController();
   const { signal } = shown;
-  const [, name, query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/);
-  const params = Object.fromEntries(new URLSearchParams(query));
+  const { name, params } = route();
   document.querySelector('dialog')?.close();
   document.title = `${params.id ?? params.type ?? params.target ?? params.hub ?? (name || 'overview')} · phub console`;
-  main.replaceChildren(live(signal, async () => {
-    if (session.application === undefined) session.application = await loadApplication(signal);
-    const types = session.application ? ask('types', {}, signal) : [];
-    [session.types, session.hubs] = await Promise.all([types, ask('hubs', {}, signal)]);
-    showNavigation(name, params);
+  main.replaceChildren(...frame(live(signal, async () => {
+    await loadTypes(signal);
+    showNavigation();
     return VIEWS.get(name)?.(params, signal) ?? empty('There is no such view.');
-  }));
+  }, { isFrame: true })));
   main.focus();
 }
 
 jump.onsubmit = () => {
   const id = jump.elements.actor.value.trim();
-  const isOfActors = id.startsWith('_') || session.types.some(type => type.name === id.split(':')[0]);
-  if (!isOfActors || session.application === null) location.hash = url('process', { target: id });
-  else location.hash = id.includes(':') ? url(id.startsWith('_') ? 'run' : 'actor', { id }) : url('actors', { type: id });
+  const isTask = session.types.length > 0 && /^_task\.[^:]+:/.test(id);
+  const isOfType = session.types.some(type => type.name === id.split(':')[0]);
+  if (isTask) location.hash = url('run', { id });
+  else if (isOfType) location.hash = id.includes(':') ? url('actor', { id }) : url('actors', { type: id });
+  else location.hash = url('process', { target: id });
   jump.reset();
 };
 addEventListener('keydown', event => {
@@ -71,3 +82,4 @@ addEventListener('keydown', event => {
 addEventListener('submit', event => event.preventDefault(), { capture: true });
 addEventListener('hashchange', show);
 show();
+startPulse(() => loadTypes().catch(() => {}).then(showNavigation)); // the banner reports a failure

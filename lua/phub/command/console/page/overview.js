@@ -1,30 +1,16 @@
 // The cluster at a glance.
-import { ask, live, session } from './api.js';
-import { badge, card, childLink, code, counted, empty, h, heading, link, muted, number, sum, table, tile, update }
-  from './dom.js';
+import { ask, session } from './api.js';
+import { card, counted, h, heading, hubLink, muted, number, stateBadge, sum, table, tile, unlessStale, update } from './dom.js';
+import { absenceOf, live, nodesThatAre } from './live.js';
+import { problems } from './problems.js';
 
 const hasActors = () => session.types.length > 0;
-const withCode = text => text.split('`').map((part, i) => (i % 2 ? code(part) : part));
 
-function suspension({ cause, count, nodes }) {
-  return [
-    link('suspended', { cause: cause.key }, h('b', {}, counted(count, cause.what), ` ${cause.name}`),
-      count === 1 ? ' is suspended' : ' are suspended', cause.place && ` at ${cause.place}`),
-    h('pre', {}, cause.error), nodes && muted(`On ${nodes.join(', ')}`),
-  ];
-}
-
-function otherProblem({ text, child, hub, advice, nodes }) {
-  return [text, ' ', child && childLink(child, hub),
-    h('p.muted', {}, withCode(advice), nodes && ` On ${nodes.join(', ')}.`)];
-}
-
-export function problems(status) {
-  const items = status.problems.map(problem => h('li', {}, badge(problem.severity), h('div', {},
-    problem.cause ? suspension(problem) : otherProblem(problem))));
-  const errors = (status.errors ?? []).map(error => h('li', {}, badge('recent'), h('div', {}, error.text,
-    h('p', {}, childLink(error.child)))));
-  return card('Problems', items.length + errors.length ? h('ul.problems', {}, items, errors) : empty('Nothing is wrong.'));
+// The hubs report their own members. A node without a common hub is missed only by the console.
+function withLostNodes(list) {
+  const unreported = nodesThatAre('lost').filter(name => !list.some(problem => problem.text.includes(name)));
+  return [...list, ...unreported.map(name => ({ severity: 'warning', text: `${name} is lost`,
+    advice: 'Start that node, or run `phub forget NODE` if it is gone for good.' }))];
 }
 
 function totals({ hubs, nodes, tasks }) {
@@ -41,12 +27,12 @@ function nodes(status, counters) {
   const listed = field => status.hubs.flatMap(hub => hub[field] ?? []);
   function stateOf(name) {
     const error = counters[name]?.error;
-    if (!status.nodes.includes(name)) return badge('down');
-    if (error === 'not_supported') return badge('up', 'up, without figures');
-    if (error) return badge('silent');
-    return badge(listed('drained').includes(name) ? 'drained' : 'up');
+    if (!status.nodes.includes(name)) return stateBadge(absenceOf(name));
+    if (error === 'not_supported') return stateBadge('up', 'up, without figures');
+    if (error) return stateBadge('silent');
+    return stateBadge(listed('drained').includes(name) ? 'drained' : 'up');
   }
-  const rows = [...new Set([...status.nodes, ...listed('missing')])].map(name => {
+  const rows = [...new Set([...status.nodes, ...listed('missing'), ...Object.keys(session.states)])].sort().map(name => {
     const { metrics, version } = counters[name] ?? {};
     return [name, stateOf(name), status.zones?.[name] ?? muted('none'),
       number(sum(status.hubs.map(hub => hub.running[name] ?? 0))),
@@ -56,9 +42,9 @@ function nodes(status, counters) {
 }
 
 function hubs(status) {
-  const rows = status.hubs.map(hub => [link('hub', { hub: hub.id }, hub.id), number(hub.nodes.length),
+  const rows = status.hubs.map(hub => [hubLink(hub.id), number(hub.nodes.length),
     number(sum(Object.values(hub.running))), number(hub.asleep ?? 0), number(sum(Object.values(hub.waiting)))]);
-  return card('Hubs', table(['Hub', 'Nodes', 'Running', 'Asleep', 'Waiting'], rows, `${status.node} runs no hub.`));
+  return card('Hubs', table(['Hub', 'Nodes', 'Running', 'Asleep', 'Waiting'], rows, 'No node runs a hub.'));
 }
 
 export function overview(_, signal) {
@@ -68,9 +54,10 @@ export function overview(_, signal) {
   const summary = live(signal, async () => {
     const { status, counters } = await ask('overview', {}, signal);
     graphs?.add(counters);
-    update(source, `${counted(status.problems.length, 'problem')}, as seen by ${status.node}`);
+    const list = withLostNodes(status.problems);
+    update(source, unlessStale(`${counted(list.length, 'problem')}, as seen by ${status.node}`, 'not current'));
     update(details, nodes(status, counters), hubs(status), hasActors() && session.application.cards(counters));
-    return [totals(status), problems(status)];
+    return [totals(status), problems(list, status.errors)];
   }, { every: 2000 });
   return [heading('Overview', source), summary, graphs?.element, details];
 }

@@ -1,7 +1,9 @@
 // The processes of all nodes as a sortable list, and one process with all that `phub inspect` shows.
-import { ask, live } from './api.js';
-import { badge, bytes, card, childLink, code, counted, duration, empty, filter, h, heading, link, muted, notice, number,
-  runLink, table, time } from './dom.js';
+import { ask } from './api.js';
+import { badge, bytes, card, childLink, code, counted, due, duration, empty, filter, h, heading, hubLink, link, muted, notice,
+  number, runLink, stateBadge, table, time, url } from './dom.js';
+import { live } from './live.js';
+import { value } from './values.js';
 
 const COLUMNS = { mailbox: 'Unread', received: 'Received', memory: 'Memory', busy: 'CPU' };
 const TIES = { links: 'Links', monitors: 'Monitors', monitored_by: 'Monitored by', subscriptions: 'Subscriptions' };
@@ -19,7 +21,7 @@ export function processes({ by = 'mailbox', text = '', node = '' }, signal) {
   const sorter = ([key, title]) => link('processes', { by: key, text, node }, title, key === by && ' ↓');
   const source = muted();
   return [heading('Processes', source),
-    filter('processes', { by, text, node }, 'text', 'Part of a pid, a child\'s id, a name or a module'),
+    filter('processes', { by, text, node }, 'text', 'Part of a pid, a child\'s id, a name, a hub or a module'),
     live(signal, async () => {
       const answer = await ask('processes', { by, text, node }, signal);
       const first = answer.rows.length < answer.count ? `the first ${answer.rows.length} of ` : '';
@@ -76,15 +78,36 @@ function ties(report) {
     card(title, report[name].count ? report[name].items.map(text => item(name, text)) : empty('None.'), rest(report[name]))));
 }
 
+const savedTimer = timer => [value(timer.name), [due(timer.due), timer.every && muted(`, then every ${duration(timer.every)}`)]];
+
+function faults({ faults: found, log = [] }) {
+  const serious = log.filter(line => ['error', 'warn'].includes(line.level));
+  if (!found && !serious.length) return null;
+  return card('Failures',
+    found && h('p.line', {}, `It has failed ${counted(found.count, 'time')} lately, last at `, time(found.time), ` on ${found.node}.`),
+    found?.error && h('div.notice.bad', {}, found.place && h('b', {}, found.place),
+      h('pre', {}, found.error.replace(`${found.place}: `, ''))),
+    serious.map(line => h('pre', {}, muted(time(Date.parse(line.time)), ` ${line.node} `), line.message)),
+    h('p.line.muted', {}, 'Deploy a fix, or stop the child with ', code('phub stop ID'), '. ', code('phub logs'),
+      ' has the tracebacks.'));
+}
+
+function resting({ waiting, why, wakes }) {
+  if (waiting !== 'asleep') return notice(`It ${why}`, 'warn');
+  const [place] = why.split(' until ');
+  return notice([`It ${place} until `, wakes && [time(1000 * wakes), ' or '], 'its next message.'], 'plain');
+}
+
 function contents(report, params) {
   const more = cut => link('process', { ...params, path: cut.path, skip: cut.skip }, cut.path);
   return [
-    report.part && card(code(report.part.path), h('pre', {}, report.part.value)),
-    report.state && card(report.pid ? 'State' : 'Saved state', h('pre', {}, report.state)),
-    report.cuts.length > 0 && h('p.bar', {}, muted('See more of'), report.cuts.slice(0, 20).map(more)),
+    report.part && card(code(report.part.path), h('pre', {}, value(report.part.value))),
+    report.state && card(report.pid ? 'State' : 'Saved state', h('pre', {}, value(report.state))),
+    report.cuts.length > 0 && h('p.bar.cuts', {}, muted('See more of'), report.cuts.map(more)),
     listCard('Unread messages', report.messages, ['', 'Kind', 'Sender', 'Message'],
-      (message, index) => [index, message.kind, message.sender, h('pre', {}, message.value)], 'None.'),
-    listCard('Timers', report.timers, ['Name or message', 'Due'], timer => [code(timer.name ?? timer.value), timer.due]),
+      (message, index) => [index, message.kind, message.sender, value(message.value)], 'None.'),
+    listCard('Timers', report.timers, ['Name or message', 'Due'], timer => [value(timer.name ?? timer.value), timer.due]),
+    report.saved_timers?.length > 0 && card('Timers', table(['Name', 'Due'], report.saved_timers.map(savedTimer))),
     report.children && card('Supervised children', tree(report.children)),
     ties(report),
   ];
@@ -92,8 +115,8 @@ function contents(report, params) {
 
 function facts(report) {
   const { info } = report;
-  return h('p.bar', {}, badge('running'), pidLink(report.pid), [report.kind, report.module].filter(Boolean).join(' '),
-    report.id && muted('child ', report.id, ' of hub ', link('hub', { hub: report.hub }, report.hub)),
+  return h('p.bar', {}, stateBadge('running'), pidLink(report.pid), [report.kind, report.module].filter(Boolean).join(' '),
+    report.id && muted('child ', report.id, ' of hub ', hubLink(report.hub)),
     report.names.length > 0 && muted(`registered as ${report.names.join(', ')}`),
     muted('since ', time(info.started * 1000), `, with ${duration(info.busy)} of CPU time and `, bytes(info.memory)),
     report.has_journal && runLink(report.id, report.hub, 'Journal'));
@@ -102,13 +125,14 @@ function facts(report) {
 export function process(params, signal) {
   const { target = '', hub = '', path = '' } = params;
   const skip = Math.max(0, parseInt(params.skip) || 0);
-  return [heading(target, path && link('process', { target, hub }, 'Show all')),
+  return [heading(target, path && link('process', { target, hub }, 'Show all'), muted(),
+    h('a.button', { href: url('tail', { target }) }, 'Live tail')),
     filter('process', { target, hub, path }, 'path', 'A part, such as  state.players["ann"]  or  messages[1]'),
     live(signal, async () => {
-      const { reports, resting, gaps } = await ask('inspect', { target, hub, path, skip }, signal);
+      const { reports, resting: others, gaps } = await ask('inspect', { target, hub, path, skip }, signal);
       return [gapNotices(gaps),
-        reports.map(report => [facts(report), !path && activity(report), contents(report, { target, hub })]),
-        resting.map(child => [notice(`It ${child.why}`, child.waiting === 'asleep' ? 'plain' : 'warn'), contents(child, { target, hub })]),
-        reports.length + resting.length === 0 && card(null, empty('No child, registered name or living process was found.'))];
+        reports.map(report => [facts(report), faults(report), !path && activity(report), contents(report, { target, hub })]),
+        others.map(child => [resting(child), faults(child), contents(child, { target, hub })]),
+        reports.length + others.length === 0 && card(null, empty('No child, registered name or living process was found.'))];
     }, { every: 1000 })];
 }

@@ -1,13 +1,19 @@
 // The methods that end on all nodes. Each request renews the nodes' taps, which expire once the page stops asking.
-import { ask, live } from './api.js';
-import { badge, card, childLink, code, counted, duration, filter, h, heading, link, muted, notice, table, time } from './dom.js';
+import { ask, session } from './api.js';
+import { badge, card, childLink, code, counted, duration, empty, filter, h, heading, link, muted, notice, table, time, url }
+  from './dom.js';
+import { live } from './live.js';
+import { value } from './values.js';
 
 const MAX_LINES = 200;
 const LEASE_MS = 10000; // of a tap
 
-const subject = ({ actor, is_server: isServer }) => (isServer ? link('process', { target: actor }, actor) : childLink(actor));
+const subject = ({ actor, hub, is_server: isServer }) => (isServer ? link('process', { target: actor, hub }, actor) : childLink(actor));
+const call = ({ method, args }) => code([method, args && ['(', args.map((arg, i) => [i > 0 && ', ', value(arg)]), ')']]);
+const outcome = line => [badge(line.outcome, line.text), line.result && [' ', value(line.result)]];
 
-export function tail({ target = '' }, signal) {
+export function tail({ target = '', messages }, signal) {
+  const hasMessages = messages === 'on';
   const reader = crypto.randomUUID();
   let cursors = '';
   let lines = [];
@@ -18,7 +24,7 @@ export function tail({ target = '' }, signal) {
   let isPaused = false;
 
   async function poll() {
-    const batch = await ask('tail', { reader, target, cursors }, signal);
+    const batch = await ask('tail', { reader, target, cursors, has_args: hasMessages }, signal);
     if (Date.now() - askedAt > LEASE_MS) resumedAt = Date.now();
     askedAt = Date.now();
     ({ cursors, silent } = batch);
@@ -31,18 +37,26 @@ export function tail({ target = '' }, signal) {
     button.textContent = isPaused ? 'Resume' : 'Pause';
   }
 
+  const onchange = () => { location.hash = url('tail', { target, messages: !hasMessages && 'on' }); };
+  const hasActors = session.types.length > 0;
+  const head = [
+    heading('Live tail', muted(`the last ${MAX_LINES} ${hasActors ? 'methods' : 'callbacks'}, the newest first`),
+      h('label.switch', {}, h('input', { type: 'checkbox', role: 'switch', checked: hasMessages, onchange }), 'Messages and replies'),
+      h('button', { onclick }, 'Pause')),
+    filter('tail', { target, messages }, 'target', `${hasActors ? 'type,  type:name,  or the' : 'The'} id, name or pid of a server`),
+  ];
+  if (!target && !hasActors) return [head, card(null, empty('Name a child or another server to see its callbacks.'))];
   return [
-    heading('Live tail', muted(`the last ${MAX_LINES} methods, the newest first`), h('button', { onclick }, 'Pause')),
-    filter('tail', { target }, 'target', 'type,  type:name,  or the id, name or pid of a server'),
+    head,
     live(signal, async () => {
       if (!isPaused) await poll();
-      const rows = lines.map(line => [time(line.time), subject(line), code(line.method), line.sender,
-        badge(line.outcome, line.text), duration(line.ms)]);
+      const rows = lines.map(line => [time(line.time), subject(line), call(line), h('span.exact', {}, line.sender), outcome(line), duration(line.ms)]);
       return [
         lost > 0 && notice(`${counted(lost, 'line')} lost, because methods end faster than the page reads.`, 'warn'),
         resumedAt && notice(['The tail was interrupted until ', time(resumedAt), ', so lines may be missing.'], 'warn'),
         silent.length > 0 && notice(`The methods of these nodes are not shown: ${silent.join(', ')}`, 'warn'),
-        card(null, table(['Time', 'Actor', 'Method', 'Sender', 'Outcome', 'Duration'], rows, 'Waiting for methods…')),
+        card(null, table(['Time', ...(hasActors ? ['Actor', 'Method'] : ['Server', 'Callback']), 'Sender', 'Outcome', 'Duration'],
+          rows, hasActors ? 'Waiting for methods…' : 'Waiting for callbacks…')),
       ];
     }, { every: 500, maxRest: 2000 }),
   ];

@@ -1,6 +1,7 @@
 // What takes the CPU time, the memory and the disks of the nodes.
-import { ask, live } from './api.js';
+import { ask } from './api.js';
 import { bytes as size, card, childLink, heading, muted, notice, number, table } from './dom.js';
+import { live } from './live.js';
 
 const PARTS = ['states', 'rows', 'keys', 'journals', 'tasks'];
 

@@ -1,19 +1,22 @@
 // One actor, read from its committed state.
-import { ask, live, session } from './api.js';
+import { ask, session } from './api.js';
 import { callMethod, editState } from './changes.js';
-import { badge, card, code, counted, due, duration, empty, h, heading, indent, json, muted, notice, number, offsetOf,
-  pager, runLink, sorted, table, time, url } from './dom.js';
+import { badge, card, code, counted, due, duration, empty, h, heading, muted, notice, number, offsetOf, pager, runLink,
+  sorted, table, time, url } from './dom.js';
+import { live } from './live.js';
 import { runCard, whereabouts } from './runs.js';
+import { indent, value } from './values.js';
 
-const MAX_TIMERS = 100;
+const TIMERS = 100; // on a page
 const NO_STATE = 'This actor has no saved state. It was never called, or it was deleted.';
+const NO_STATE_YET = 'This actor has no saved state yet, because its first method has not ended.';
 
-function timers(state) {
+function timers(state, params) {
   const all = sorted(state.timers).sort(([, a], [, b]) => (a.due ?? Infinity) - (b.due ?? Infinity));
-  const rows = all.slice(0, MAX_TIMERS).map(([name, timer]) =>
-    [code(name), [due(timer.due), timer.every && h('p.muted', {}, `every ${duration(timer.every)}`)]]);
-  return card(['Timers', all[MAX_TIMERS] && muted(`the next ${MAX_TIMERS} of ${number(all.length)}`)],
-    table(['Call', 'Due'], rows, 'No timer is set.'));
+  const rows = all.slice(offsetOf(params), offsetOf(params) + TIMERS).map(([name, timer]) =>
+    [value(name), [due(timer.due), timer.every && h('p.muted', {}, `every ${duration(timer.every)}`)]]);
+  return [card('Timers', table(['Call', 'Due'], rows, 'No timer is set.')),
+    pager('actor', params, { total: all.length, size: TIMERS })];
 }
 
 function tasks({ list, count } = { list: [], count: 0 }) {
@@ -24,20 +27,21 @@ function tasks({ list, count } = { list: [], count: 0 }) {
     table(['Task', 'State', 'Node'], rows, 'No task is under way.'));
 }
 
-function stateCard(id, state) {
-  if (!state) return card('State', empty(NO_STATE));
+function stateCard(id, state, why) {
+  if (!state) return card('State', empty(why.holder?.once?.run ? NO_STATE_YET : NO_STATE));
   if (state instanceof Error) return card('State', notice(state.message));
   const edit = session.canWrite && h('button', { onclick: () => editState(id, state) }, 'Edit');
-  return card(['State', muted(`version ${state.version}`), edit], h('pre.state', {}, json(indent(state.text))));
+  return card(['State', muted(`version ${state.version}`), edit], h('pre.state', {}, value(indent(state.text))));
 }
 
 // When the state cannot be read, `why` still says what the actor waits for.
-async function stateTab({ id }, signal) {
+async function stateTab(params, signal) {
+  const { id } = params;
   const [state, why] = await Promise.all([
     ask('state', { id }, signal).catch(error => error), ask('why', { hub: 'actors', id }, signal)]);
   return [
     h('div', {}, why && [whereabouts(why), runCard('actors', id, why)]),
-    h('div.columns', {}, stateCard(id, state), h('div', {}, state.timers && timers(state), tasks(why.tasks))),
+    h('div.columns', {}, stateCard(id, state, why), h('div', {}, state.timers && timers(state, params), tasks(why.tasks))),
   ];
 }
 
@@ -51,7 +55,7 @@ async function rowsTab(params, signal) {
     h('p.bar', {}, collections.map(([name, tally]) => h('a.button', {
       href: url('actor', { id, tab: 'rows', collection: name }), 'aria-current': name === collection && 'true',
     }, name, ' ', muted(number(tally.count))))),
-    card(null, table(['Key', 'Value'], page.items.map(row => [json(row.key), json(row.value)]), 'There are no rows here.')),
+    card(null, table(['Key', 'Value'], page.items.map(row => [value(row.key), value(row.value)]), 'There are no rows here.')),
     pager('actor', params, page),
   ];
 }
@@ -59,7 +63,7 @@ async function rowsTab(params, signal) {
 function changes(entry) {
   return [
     sorted(entry.changes).map(([field, change]) => h('p', {},
-      code([field, ' ', change.old && h('del', {}, change.old), ' ', change.new && h('ins', {}, change.new)]))),
+      code([field, ' ', change.old && h('del', {}, value(change.old)), ' ', change.new && h('ins', {}, value(change.new))]))),
     sorted(entry.rows).map(([name, count]) => h('p', {}, code(name), ' ', muted(counted(count, 'row')))),
     entry.omitted && muted(`${counted(entry.omitted, 'field')} not recorded`),
   ];

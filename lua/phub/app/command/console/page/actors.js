@@ -1,6 +1,8 @@
 // The actors of a type, as `phub find` lists them. A query may read every state, so this view is not refreshed.
-import { ask, live } from './api.js';
-import { card, counted, filter, h, heading, json, link, muted, table, update, url } from './dom.js';
+import { ask } from './api.js';
+import { card, counted, filter, h, heading, link, muted, table, update, url } from './dom.js';
+import { live } from './live.js';
+import { value } from './values.js';
 
 const MAX_COLUMNS = 30;
 
@@ -10,10 +12,7 @@ function conditionsOf(text = '') {
   return tight.match(/(?:"(?:\\.|[^"\\])*"|\S)+/g) ?? [];
 }
 
-function cell(fields, name) {
-  if (!Object.hasOwn(fields, name)) return null;
-  return fields[name].startsWith('"') ? JSON.parse(fields[name]) : json(fields[name]);
-}
+const cell = (fields, name) => Object.hasOwn(fields, name) && value(fields[name]);
 
 function listing({ type, where, order, after }, page) {
   const fields = [...new Set(page.items.flatMap(row => Object.keys(row.fields)))].sort();
@@ -26,7 +25,7 @@ function listing({ type, where, order, after }, page) {
   return [
     card(null, table([link('actors', { type, where }, 'Name', !order && ' ↑'), ...shown.map(sorter)], rows,
       where || after ? 'No actor matches.' : 'This type has no actors yet. The first call of a method creates one.')),
-    h('footer', {}, muted(fields[MAX_COLUMNS] && `${counted(fields.length - MAX_COLUMNS, 'more field')} not shown`),
+    h('footer', {}, muted(fields[MAX_COLUMNS] && `${counted(fields.length - MAX_COLUMNS, 'more field')} on the pages of the actors`),
       after && button('First'), page.next && button('Next', page.next)),
   ];
 }

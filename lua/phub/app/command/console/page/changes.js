@@ -1,11 +1,16 @@
 // The dialogs that change something. Each goes from its form, if it has one, to a confirmation, and then to the result.
 import { ask, session } from './api.js';
-import { code, h, indent, json, muted, notice } from './dom.js';
+import { code, h, muted, notice } from './dom.js';
+import { indent, value } from './values.js';
 
 const UNKNOWN_OUTCOMES = ['unreachable', 'noconnection', 'node_receive_timeout', 'timeout'];
+const FINAL_OUTCOMES = ['refused', 'invalid_argument', 'abandoned'];
+const REPEATED = 'If an earlier attempt has arrived, this is its stored outcome.';
+const BYTES = /^\{\s*"\$bytes"\s*:\s*"[0-9a-f]*"\s*\}$/i;
 
 function explain(error) {
   if (error.code === 'state_changed') return 'The state has changed meanwhile, so nothing was replaced. Cancel, and edit it again.';
+  if (error.suspended) return `${error.message}\nThe call may still take effect. Deploy a fix, or abandon the run on the actor's page.`;
   return UNKNOWN_OUTCOMES.includes(error.code) ? `${error.message} (The change may have been made.)` : error.message;
 }
 
@@ -29,7 +34,7 @@ function open({ title, fields, verb, review }) {
     const onclick = event => event.detail < 2; // the second half of a double click confirms nothing
     const buttons = [button('Cancel', close), fields && button('Back', edit), h('button.primary', { onclick }, verb)];
     const place = session.cluster && h('p', {}, muted(`In ${session.cluster}`));
-    show([change.summary, place, error && notice(explain(error))], buttons, () => {
+    show([change.summary, place, error && notice(h('span.exact', {}, explain(error)))], buttons, () => {
       show(change.summary, muted('Waiting for the cluster…'));
       change.send().then(result => show(result, button('Close', close)), failure => confirm(change, failure));
     });
@@ -51,7 +56,7 @@ function argumentFields({ params }) {
   const read = () => params.map((param, i) => {
     const text = inputs[i].value;
     if (!text && param.is_optional) return '';
-    return ['string', 'name'].includes(param.type) ? JSON.stringify(text) : text;
+    return ['string', 'name'].includes(param.type) && !BYTES.test(text) ? JSON.stringify(text) : text;
   });
   return { labels, read };
 }
@@ -59,7 +64,7 @@ function argumentFields({ params }) {
 export function callMethod(id, methods) {
   const select = h('select', { onchange: choose }, methods.map(({ name }) => h('option', {}, name)));
   const holder = h('div');
-  const keys = new Map(); // by call, so that repeating it in this dialog has no second effect
+  const keys = new Map(); // of the calls that have no outcome yet, so that repeating one has no second effect
   let form;
   function choose() {
     form = argumentFields(methods[select.selectedIndex]);
@@ -69,12 +74,20 @@ export function callMethod(id, methods) {
     const method = methods[select.selectedIndex].name;
     const args = form.read();
     const call = `${method}(${Array.isArray(args) ? args.map(arg => arg || 'nil').join(', ') : args})`;
-    if (!keys.has(call)) keys.set(call, crypto.randomUUID());
     async function send() {
-      const result = await ask('call', { id, method, args, key: keys.get(call) });
-      return [notice('The method has returned:', 'good'), h('pre', {}, json(indent(result)))];
+      const isRepeated = keys.has(call);
+      if (!isRepeated) keys.set(call, crypto.randomUUID());
+      try {
+        const result = await ask('call', { id, method, args, key: keys.get(call) });
+        return [notice('The method has returned:', 'good'), h('pre', {}, value(indent(result))), isRepeated && muted(REPEATED)];
+      } catch (error) {
+        const isFinal = FINAL_OUTCOMES.includes(error.code) || error.rolled_back;
+        if (isFinal) keys.delete(call);
+        if (isFinal && isRepeated) error.message += `\n${REPEATED}`;
+        throw error;
+      }
     }
-    return { summary: [h('p', {}, 'Make this call?'), h('pre', {}, call)], send };
+    return { summary: [h('p', {}, 'Make this call?'), h('pre', {}, value(call))], send };
   }
   choose();
   open({ title: `Call ${id}`, fields: [h('label', {}, 'Method', select), holder], verb: 'Call', review });
@@ -111,7 +124,7 @@ const KINDS = { suspended: 'suspended run', running: 'run in progress', cast: 'f
 export function abandon(hub, id, run) {
   const summary = [
     h('p', {}, `Discard this ${KINDS[run.kind]} of `, code(id), run.target && [' to ', code(run.target)], '?'),
-    h('pre', {}, run.message), run.error && notice(run.error),
+    h('pre', {}, value(run.message)), run.error && notice(run.error),
     run.kind !== 'cast' && h('p', {}, 'The calls and steps that were made are not undone.')];
   async function send() {
     const { suspended, failing_casts: casts } = await ask('abandon', { hub, id, run: run.id });

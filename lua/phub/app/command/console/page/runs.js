@@ -1,8 +1,9 @@
 // Running and suspended methods and tasks: the list of suspended ones, and the journal of one as a timeline.
-import { ask, live, session } from './api.js';
+import { ask, session } from './api.js';
 import { abandon } from './changes.js';
-import { badge, card, childLink, code, counted, due, duration, empty, h, heading, link, muted, notice, number, offsetOf,
-  pager, runLink, table, time } from './dom.js';
+import { card, childLink, code, counted, due, duration, empty, h, heading, link, muted, notice, number, offsetOf,
+  pager, runLink, stateBadge, table, time } from './dom.js';
+import { live } from './live.js';
 
 function failure(cause, error) {
   return h('div.notice.bad', {}, cause && h('b', {}, cause.name, cause.place && [' at ', code(cause.place)]),
@@ -10,9 +11,9 @@ function failure(cause, error) {
 }
 
 export function whereabouts({ holder, waiting, text }) {
-  if (waiting === 'asleep') return h('p.bar', {}, badge('asleep'), muted(holder ? `on ${holder.node}` : 'in the database'));
-  if (waiting || holder.silent) return notice(`It ${text}`, 'warn');
-  return h('p.bar', {}, badge(holder.once?.suspended ? 'suspended' : 'awake'),
+  if (waiting === 'asleep') return h('p.bar', {}, stateBadge('asleep'), muted(holder ? `on ${holder.node}` : 'in the database'));
+  if (waiting || !holder || holder.silent) return notice(`It ${text}`, 'warn');
+  return h('p.bar', {}, stateBadge(holder.once?.suspended ? 'suspended' : 'awake'),
     muted(`on ${holder.node}`, holder.mailbox && !holder.once?.run?.task && `, with ${counted(holder.mailbox, 'queued message')}`));
 }
 
@@ -93,5 +94,5 @@ export function suspended(params, signal) {
       card(null, table(['Run', 'Actor', 'Node', 'Attempts', 'Error'], rows, 'No run is suspended.')),
       pager('suspended', params, page),
     ];
-  }, { every: 3000 });
+  }, { every: 2000 });
 }

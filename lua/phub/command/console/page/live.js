@@ -1,0 +1,136 @@
+// Keeps a view current while somebody looks, and says when it is not.
+//
+// A view consists of blocks, each with its own request. Beside them a pulse asks every second which nodes answer. The
+// view is stale as a whole when the pulse or a block's refresh has failed or is overdue.
+import { ask, session } from './api.js';
+import { duration, h, notice, update } from './dom.js';
+
+const PULSE_MS = 1000;
+const OVERDUE_MS = 2500; // of a request
+const TICK_MS = 250;
+const REST = 10; // times the duration of a request, so that an expensive view is refreshed less often
+const MAX_REST_MS = 10000;
+const TRANSIENT = ['unreachable', 'noconnection', 'node_receive_timeout'];
+
+const pulse = { error: undefined, askedAt: undefined };
+const blocks = new Set(); // { error, askedAt, loadedAt }, of the present view
+const changes = new EventTarget(); // "change": the pulse has news
+const alert = h('div.alerts', { role: 'alert' });
+const view = h('div');
+
+const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
+const visibilityChange = () => new Promise(resolve => document.addEventListener('visibilitychange', resolve, { once: true }));
+const isOverdue = ({ askedAt }) => performance.now() - askedAt > OVERDUE_MS;
+export const nodesThatAre = state => Object.keys(session.states).filter(name => session.states[name] === state).sort();
+export const absenceOf = name => (['stopped', 'gone'].includes(session.states[name]) ? session.states[name] : 'lost');
+
+async function untilVisible() {
+  while (document.hidden) await visibilityChange();
+}
+
+function untilChange(ms) {
+  return new Promise(resolve => {
+    const signal = AbortSignal.timeout(ms);
+    changes.addEventListener('change', resolve, { signal });
+    signal.addEventListener('abort', resolve);
+  });
+}
+
+// ---- what the view says about itself
+
+function outageText() {
+  if (pulse.error && !['noconnection', 'node_receive_timeout'].includes(pulse.error.code)) return pulse.error.message;
+  const silence = `${session.node ?? 'The node'} does not answer`;
+  return pulse.error ? `${silence}, and no other node does. The console keeps trying.` : `${silence}.`;
+}
+
+function showFreshness() {
+  const loaded = [...blocks].filter(block => block.loadedAt);
+  const late = loaded.filter(block => block.error || isOverdue(block));
+  const isOffline = Boolean(pulse.error) || isOverdue(pulse);
+  const isStale = isOffline || late.length > 0;
+  const age = Date.now() - Math.min(...(isOffline ? loaded : late).map(block => block.loadedAt));
+  const ageText = Number.isFinite(age) && ` What you see is ${duration(Math.max(1000, Math.round(age / 1000) * 1000))} old.`;
+  const sentences = (state, text) => nodesThatAre(state).map(name => `${name} ${text} `);
+  const absences = [...sentences('silent', 'does not answer.'), ...sentences('lost', 'is lost.')];
+  view.classList.toggle('stale', isStale);
+  view.classList.toggle('offline', isOffline);
+  update(alert,
+    isStale && notice([isOffline ? outageText() : 'This view could not be refreshed.', ageText]),
+    !isOffline && absences.length > 0 && notice([absences, `This is what ${session.node} sees.`], 'warn'));
+}
+
+// ---- the pulse
+
+async function beat() {
+  const before = JSON.stringify([Boolean(pulse.error), session.node, Object.entries(session.states).sort(), session.hubs]);
+  pulse.askedAt = performance.now();
+  try {
+    const { node, states, hubs } = await ask('pulse');
+    Object.assign(session, { node, states, hubs: hubs.map(hub => hub.id) });
+    pulse.error = undefined;
+  } catch (error) {
+    pulse.error = error;
+  }
+  pulse.askedAt = undefined;
+  const after = JSON.stringify([Boolean(pulse.error), session.node, Object.entries(session.states).sort(), session.hubs]);
+  if (after !== before) changes.dispatchEvent(new Event('change'));
+}
+
+// `onChange` is called when a node or a hub has come or gone.
+export async function startPulse(onChange) {
+  changes.addEventListener('change', onChange);
+  setInterval(() => document.hidden || showFreshness(), TICK_MS);
+  for (;;) {
+    await beat();
+    await sleep(PULSE_MS);
+    await untilVisible();
+  }
+}
+
+// ---- views and their blocks
+
+// The elements of `main` for a new view.
+export function frame(content) {
+  view.replaceChildren(content);
+  return [alert, view];
+}
+
+// An element that shows the result of `load`, and again every `every` ms while the page is visible, until the view ends.
+// Without `every`, only a lost connection is tried again. After an error, the last result stays.
+// A frame only holds other blocks, so it has no age.
+export function live(signal, load, { every, maxRest = MAX_REST_MS, isFrame = false } = {}) {
+  const failure = h('div.failure');
+  const content = h('div', {}, h('p.loading', {}, 'Loading…'));
+  const block = {};
+  if (!isFrame) blocks.add(block);
+  signal.addEventListener('abort', () => blocks.delete(block));
+
+  // Returns the time until the next attempt, if there is one.
+  async function refresh() {
+    block.askedAt = performance.now();
+    try {
+      update(content, await load());
+      update(failure);
+      Object.assign(block, { error: undefined, loadedAt: Date.now() });
+      const hasWaited = nodesThatAre('silent').length > 0; // then the duration is no cost
+      return every && (hasWaited ? every : Math.max(every, Math.min(REST * (performance.now() - block.askedAt), maxRest)));
+    } catch (error) {
+      update(failure, notice(error.message));
+      block.error = error;
+      return every ?? (TRANSIENT.includes(error.code) && PULSE_MS);
+    } finally {
+      block.askedAt = undefined;
+    }
+  }
+
+  (async () => {
+    while (!signal.aborted) {
+      const rest = await refresh();
+      if (!rest) return;
+      await untilChange(rest);
+      await untilVisible();
+    }
+  })();
+  return h('div.block', {}, failure, content);
+}
