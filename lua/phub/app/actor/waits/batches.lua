@@ -136,7 +136,9 @@ end
 ---@return phub.actor.wait_answer?  nil: the batch has to be repeated
 function Run:run(packed, limit)
   local answer = self.answer
-  local function decode() self.shared = shared_state.take(self.def, self.name, packed, #self.messages) end
+  local function decode()
+    self.shared = shared_state.take(self.def, self.name, packed, #self.messages) --[[@as phub.actor.shared_state]]
+  end
   local has_returned, failure = self:perform(decode, WAIT_MS)
   if self.shared then has_returned, failure = self:perform(function() self:read_all() end, limit) end
   if not (self.shared or failure) or not self.is_intact() then return nil end

@@ -258,7 +258,7 @@ function Wait:next_read(due)
     end
     core.receive(math.max(due - core.now(), 0))
   end
-  local read, group = self.read, self.seat.group
+  local read, group = assert(self.read), self.seat.group
   self.read = nil
   if not self.is_stuck or read.outcome then return read end
   self.is_stuck = nil
