@@ -61,7 +61,7 @@ local function lua_client(n)
 end
 
 local function javascript_client(n)
-  served.run(served.APPLICATION, { "--budget", "watches=100000" }, function(node)
+  served.run(served.APPLICATION, { "--budget", "watches=100000", "--budget", "calls=100000" }, function(node)
     local url = "http://127.0.0.1:" .. node.port
     local path = timing.write("client.mjs", (select(2, node:get "/_client.js")))
     local script = gateway.own(os_process.start("node", {
