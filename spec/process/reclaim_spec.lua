@@ -63,6 +63,17 @@ local PROGRAMS = {
     print(has_collected() and "collected" or "undisturbed")
     settle(peak)
   end)]],
+  live = [[phub.run(function()
+    local function status(name)
+      local file <close> = assert(io.open "/proc/self/status")
+      return tonumber(file:read "a":match(name .. ":%s*(%d+)"))
+    end
+    local texts, had_huge_pages = {}, status "THP_enabled"
+    for i = 1, 50000 do texts[i] = ("x"):rep(1000) .. i end
+    local peak, has_collected = status "VmHWM", watch_collections()
+    repeat process.sleep(250) until has_collected()
+    print(#texts, status "VmHWM" < 1.5 * peak, status "THP_enabled" == had_huge_pages)
+  end)]],
   turned = [[
     local before = phub.turn()
     make_garbage()
@@ -76,6 +87,7 @@ describe("after a burst", function()
   setup(function()
     for _, name in ipairs { "held", "busy", "turned" } do started[name] = os_process.lua(PRELUDE .. PROGRAMS[name]) end
     for _, mode in ipairs(MODES) do started[mode] = os_process.lua(PRELUDE .. PROGRAMS.garbage, { args = { mode } }) end
+    started.live = os_process.lua(PRELUDE .. PROGRAMS.live, { env = { MIMALLOC_LARGE_OS_PAGES = "1" } })
     started.foreign = os_process.lua(PRELUDE .. PROGRAMS.turned, { env = { PHUB_MALLOC = "libc" } })
   end)
   teardown(os_process.finish)
@@ -95,6 +107,10 @@ describe("after a burst", function()
 
   it("a busy node waits until it is idle, and then returns what Lua's collector has freed meanwhile", function()
     assert.equal("undisturbed\nreturned\n", output_of "busy")
+  end)
+
+  it("the trim does not raise the peak where the kernel hands out huge pages", function()
+    assert.equal("50000\ttrue\ttrue\n", output_of "live")
   end)
 
   it("a node has a timer, and none before", function()

@@ -15,6 +15,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -139,11 +140,14 @@ long lph_memory_trim_begin(void) {
 }
 
 /* For the pages that were freed earlier: takes all free room in blocks that each need a page of
- * their own, and frees them. Only their first bytes are touched. */
+ * their own, and frees them. Only their first bytes are touched. With transparent huge pages that
+ * would make all of them resident, so those are off meanwhile. */
 static void visit_segments(void) {
   enum { OWN_PAGE = 160 * 1024 };
   struct rusage usage;
   if (getrusage(RUSAGE_SELF, &usage) < 0) return;
+  bool had_huge_pages = prctl(PR_GET_THP_DISABLE, 0L, 0L, 0L, 0L) == 0;
+  if (had_huge_pages) (void)prctl(PR_SET_THP_DISABLE, 1L, 0L, 0L, 0L);
   void **last = NULL, **block;
   for (long kb = 0; kb < usage.ru_maxrss && (block = mi_malloc(OWN_PAGE)); kb += OWN_PAGE / 1024) {
     *block = last;
@@ -153,6 +157,7 @@ static void visit_segments(void) {
     last = *block;
     mi_free(block);
   }
+  if (had_huge_pages) (void)prctl(PR_SET_THP_DISABLE, 0L, 0L, 0L, 0L);
 }
 
 /* A thread that has begun during another one's trim has seen no delay, and restores none. */
