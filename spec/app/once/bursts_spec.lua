@@ -17,6 +17,10 @@ local function setup(folder)
     self.last = last
     if deletes then actor.delete() end
   end
+  function Sender:send_and_tell(last, pid)
+    self:send(1, last)
+    phub.process.send(pid, "sent")
+  end
   function Sender.start(_, count)
     for _ = 1, count do actor.task "work" end
   end
@@ -83,6 +87,21 @@ describe("the casts of a method with very many", function()
     end)
     check_boxes(cluster, 1600)
     assert.equal(1000, cluster[1]:run(function() return _G.queued end))
+  end)
+
+  it("do not keep the method's other sends behind its reply", function()
+    local cluster <close> = start()
+    assert.equal("sent", cluster[1]:run(function()
+      local outbox = require "phub.app.once.delivery.outbox"
+      local add = outbox.add_recorded_cast
+      function outbox.add_recorded_cast(self, message, number)
+        if number == 501 then require "phub.core".sleep(1000) end -- the commit ends meanwhile
+        return add(self, message, number)
+      end
+      assert(actor "sender"("s"):send_and_tell(600, phub.process.self()))
+      return phub.process.receive(1)
+    end))
+    check_boxes(cluster, 600)
   end)
 end)
 

@@ -106,7 +106,6 @@ local function refuse_unanswered(self, run)
 end
 
 local function send_effects(self, run, has_changed, terminate)
-  if run.burst then bursts.release(self, run.burst) end
   for _, send in ipairs(run.held) do self:send_held(send) end
   if run.measures then self:send_held(run.measures) end
   if terminate then
@@ -115,6 +114,7 @@ local function send_effects(self, run, has_changed, terminate)
   end
   if has_changed then ending.report_change(self) end
   if run.after_commit then self:send_held(run.after_commit) end
+  if run.burst then bursts.release(self, run.burst) end -- last, because the reply may leave meanwhile
   if run.is_stopping then return core.stopping(run.reason) end
 end
 
