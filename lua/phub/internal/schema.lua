@@ -133,9 +133,9 @@ function schema.show(value)
 end
 
 -- The number of an argument as Lua counts: in a call of a hub's method the hub is none. level: of the function that has
--- the argument
+-- the argument. Other objects have methods of the same names, such as ws:send, and count without self already.
 local function place_of(n, name, level)
-  local how = core.hub_methods[name] and debug.getinfo(level, "n")
+  local how = n > 1 and core.hub_methods[name] and debug.getinfo(level, "n")
   return how and how.namewhat == "method" and n - 1 or n
 end
 

@@ -112,7 +112,7 @@ describe("gateway.socket", function()
     local client = open(node, "a"):send "mistakes"
     for _, expected in ipairs {
       "use send_binary", "string expected", "with a colon", "string expected",
-      "a code such as", "a code such as", "UTF%-8",
+      "a code such as", "a code such as", "UTF%-8", "#1 to 'send' %(string expected, got table",
     } do
       assert.matches(expected, client:receive())
     end

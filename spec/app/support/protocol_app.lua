@@ -91,6 +91,7 @@ function COMMANDS.mistakes(ws)
   for _, call in ipairs {
     { ws.send, ws, "\xFF" }, { ws.send, ws, 1 }, { ws.send, "text" }, { ws.send_binary, ws, {} },
     { ws.close, ws, 1006 }, { ws.close, ws, "bye" }, { ws.close, ws, 1000, "\xFF" },
+    { function() ws:send {} end },
   } do
     ws:send(select(2, pcall(table.unpack(call))))
   end
