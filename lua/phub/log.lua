@@ -93,11 +93,16 @@ end
 
 ---@alias phub.log.write fun(message: any, fields?: table<string, any>)
 
+---@class phub.log
+local log = {}
+
 ---@param level "error"|"warn"|"info"|"debug"
 ---@return phub.log.write
 local function writer(level)
   if not core.log_is_shown(level) then return function() end end
-  return function(message, fields)
+  return function(message, fields, ...)
+    local has_colon = rawequal(message, log)
+    if has_colon then message, fields = fields, ... end
     local pid = find_principal()
     if is_receiver(pid) or attempts.is_check then return end
     if attempts.is_repeating and attempts.is_repeating() then return end
@@ -107,13 +112,10 @@ local function writer(level)
   end
 end
 
----@class phub.log
-local log = {
-  error = writer "error",
-  warn = writer "warn",
-  info = writer "info",
-  --- Writes only with PHUB_LOG=debug.
-  debug = writer "debug",
-}
+log.error = writer "error"
+log.warn = writer "warn"
+log.info = writer "info"
+--- Writes only with PHUB_LOG=debug.
+log.debug = writer "debug"
 
 return log

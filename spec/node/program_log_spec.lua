@@ -42,6 +42,10 @@ describe("phub.log", function()
     end
   end)
 
+  it("writes the same line if it is called with a colon", function()
+    assert.same({ "", 'app info: paid {"n":1}\n' }, { run 'log:info("paid", { n = 1 })' })
+  end)
+
   it("writes any value as valid JSON, and never raises", function()
     local lines = json_lines [[
       local text = 'a"\n\tb\0\31{"x":1}\255\u{2028}\27'
