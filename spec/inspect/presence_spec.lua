@@ -26,6 +26,21 @@ describe("the presence of nodes", function()
     assert.same({ [one] = "up" }, states())
     assert.equal("gone", cluster[1]:run(read_states, "earlier@host")["earlier@host"])
   end)
+
+  it("is asked of each node without the names of those that are up", function()
+    local cluster <close> = testing.cluster { nodes = 3 }
+    cluster[2]:run(function()
+      local presence = require "phub.inspect.presence"
+      local here = presence.here
+      function presence.here(seen)
+        presence.asked = seen
+        return here(seen)
+      end
+    end)
+    cluster[1]:run(read_states, cluster[1].name, cluster[2].name, cluster[3].name, "earlier@host")
+    local asked = cluster[2]:run(function() return require "phub.inspect.presence".asked end)
+    assert.same({ ["earlier@host"] = "up" }, asked)
+  end)
 end)
 
 describe("phub status", function()

@@ -65,12 +65,23 @@ local function add_absent(nodes, reports, seen)
   end
 end
 
+-- Each node gets this list, so with all members in it the traffic would grow with their square.
+---@param seen table<string, phub.presence.state>
+---@return table<string, phub.presence.state>
+local function out_of_view(seen)
+  local absent = {}
+  for name, state in pairs(seen) do absent[name] = state end
+  for _, name in ipairs(core.node_list()) do absent[name] = nil end
+  absent[core.node_self()] = nil
+  return absent
+end
+
 --- A node that was seen before is left out only after its graceful stop, or after `phub forget`.
 ---@param seen table<string, phub.presence.state>  the asker's last states
 ---@param ms number  for the other nodes
 ---@return phub.presence
 function presence.all(seen, ms)
-  local reports, failed = ask.all({ "presence", "here", seen }, ms)
+  local reports, failed = ask.all({ "presence", "here", out_of_view(seen) }, ms)
   local nodes, old = {}, {}
   for name, report in pairs(reports) do nodes[name] = { state = "up", hubs = report.hubs, address = report.address } end
   for name, err in pairs(failed) do
