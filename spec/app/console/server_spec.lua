@@ -1,8 +1,10 @@
 -- The console's server, without a browser.
 local uv = require "luv"
+local commands = require "spec.support.commands"
 local consoles = require "spec.support.console"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
+local free_ports = require "spec.support.free_ports"
 local gateway = require "spec.app.support.gateway"
 local servers = require "spec.support.servers"
 
@@ -136,6 +138,26 @@ describe("a console", function()
     assert.equal("5", (eventually(function() return console:ask("call", CALL) end, MS)))
     assert.are_not.equal(nodes[1].name, console:ask("overview").status.node)
     eventually(function() return console:ask("pulse").states[nodes[1].name] == "lost" end, MS)
+  end)
+
+  it("does not follow a member's address into another cluster, also if it only reads", function()
+    local first = gateway.serve(NEWSLETTER):await_ready()
+    assert.equal(200, (first:post("/archive/a/put", {}))) -- with which the cluster has an id
+    local address = "127.0.0.1:" .. free_ports(1)[1]
+    local member = commands.phub { "run", "spec/support/inspected_app.lua", "--name", commands.name() .. "@127.0.0.1",
+      "--listen", address, "--join", first.name }
+    local console = consoles.start(first.name)
+    eventually(function() return #console:ask("pulse").hubs == 2 end, MS)
+    first.process:kill()
+    eventually(function() return console:ask("pulse").node ~= first.name end, MS) -- which has no actors, and so no id
+    member:kill()
+    gateway.serve(NEWSLETTER, { args = { "--listen", address } }):await_ready()
+    local refusal = eventually(function()
+      local _, answer = console:post("/api/pulse", {})
+      assert.is_nil(answer.result)
+      return answer.error.other_cluster and answer.error
+    end, MS)
+    assert.matches("is not in the cluster %x+ of " .. first.name:gsub("%p", "%%%0"), refusal.message)
   end)
 
   it("ranks a sleeper once, although two nodes store it", function()

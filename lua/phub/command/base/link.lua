@@ -57,25 +57,19 @@ local function explain(err)
   return HINTS[err.code] and ("%s; %s"):format(err.message, HINTS[err.code]) or err.message
 end
 
--- Another cluster may have taken the name or the address of a node that has gone.
----@param name string
+--- Another cluster may have taken the name or the address of a node that has gone. Such a node is disconnected.
+---@param name string  of a connected node
+---@param may_lack_id? boolean  the node is known to store no actors
 ---@return string? problem
-local function check_cluster(name)
+---@return boolean? is_foreign
+function link.check_cluster(name, may_lack_id)
   if not pinned then return nil end
   local found, err = clusters.identify(name, ANSWER_MS)
-  if found and clusters.compare(pinned, found) == "same" then return nil end
+  local relation = found and clusters.compare(pinned, found)
+  if relation == "same" or relation == "unknown" and may_lack_id then return nil end
   clusters.disconnect(name)
   if not found then return tostring(err) end
-  return ("%s is not in %s, where this command has begun"):format(name, clusters.describe(pinned))
-end
-
---- For a command that manages its links itself: checks that a connected node answers, and is of the pinned cluster.
----@param name string
----@return string? problem
-function link.check_answer(name)
-  if pinned then return check_cluster(name) end
-  local _, err = clusters.identify(name, ANSWER_MS)
-  return err and tostring(err)
+  return ("%s is not in %s, where this command has begun"):format(name, clusters.describe(pinned)), relation == "other"
 end
 
 --- Adds a link.
@@ -96,7 +90,7 @@ local function connect(target)
   if problem then return nil, problem end
   local name = core.node_list()[1]
   if not name then return nil, target .. " has gone" end
-  problem = check_cluster(name)
+  problem = link.check_cluster(name)
   if problem then return nil, problem end
   return name
 end

@@ -1,14 +1,17 @@
 -- The console's link to the cluster. It is opened for a question, also after a node has gone, and closed when it is idle,
 -- so that a forgotten console does not even send heartbeats. A question is never repeated, since it may be a write.
+local actor_names = require "phub.internal.actor_names"
 local clusters = require "phub.command.base.clusters"
 local core = require "phub.core"
 local link = require "phub.command.base.link"
+local monitors = require "phub.peer.monitors"
 local node_options = require "phub.internal.node_options"
 local relayed = require "phub.command.base.relayed"
 local sorted_keys = require "phub.internal.sorted_keys"
 
 local IDLE_MS, ANSWER_MS, POLL_MS = 5000, 10000, 10
 local HEAD_START_MS = 500 -- of each target, before the next one is tried beside it
+local ALL_STARTS_MS = 3000 -- the most for all targets together, however many members are silent
 local IS_WILDCARD = { ["0.0.0.0"] = true, ["[::]"] = true }
 
 ---@class phub.console.node
@@ -19,16 +22,22 @@ local IS_WILDCARD = { ["0.0.0.0"] = true, ["[::]"] = true }
 ---@field learn fun(self: any, presence: phub.presence)  notes the members, which may take that node's place
 ---@field replace fun(self: any): boolean  turns to another node, if one answers
 
+---@class phub.console.error : phub.error
+---@field other_cluster? true  `noconnection`: only nodes of another cluster answer
+
 ---@class phub.console.search
----@field suspect? string  a node that is connected, and does not answer
 ---@field attempts integer  that are under way
 ---@field found? string
 ---@field problem? string  of the last attempt that has failed
+---@field refusal? string  of a node of another cluster
 ---@field is_over? true
 
 ---@class phub.console.connection : phub.console.link
 ---@field package cluster phub.cluster_identity
 ---@field package targets string[]  of --at
+---@field package can_write boolean
+---@field package is_checked boolean  the present link to `node` leads into `cluster`
+---@field package lacks_actors table<string, boolean>  by member
 ---@field package addresses table<string, string|false>  of the members by name; false: it is being asked
 ---@field package search? phub.console.search
 ---@field package pending integer  questions
@@ -59,6 +68,15 @@ local function ask_address(self, name)
   end)
 end
 
+---@param hubs string[]
+---@return boolean
+local function has_actors(hubs)
+  for _, hub in ipairs(hubs) do
+    if hub == actor_names.HUB then return true end
+  end
+  return false
+end
+
 ---@param presence phub.presence
 function Connection:learn(presence)
   for name in pairs(self.addresses) do
@@ -67,6 +85,7 @@ function Connection:learn(presence)
   for name, member in pairs(presence.nodes) do
     local has_joined = member.state == "up" and not clusters.has_node(self.cluster, name)
     if has_joined then table.insert(self.cluster.nodes, name) end
+    if member.state == "up" then self.lacks_actors[name] = not has_actors(member.hubs) end
     if member.address then
       self.addresses[name] = target_of(name, member.address)
     elseif member.state == "up" and self.addresses[name] == nil then
@@ -93,15 +112,28 @@ end
 
 -- ---- The search for a node
 
+-- Only a node with actors knows the cluster's id, which a change requires.
+---@param self phub.console.connection
+---@param search phub.console.search
+---@param name string  of a connected node
+---@return string? problem
+local function consider(self, search, name)
+  local problem, is_foreign = link.check_cluster(name, not self.can_write and self.lacks_actors[name])
+  if is_foreign then search.refusal = problem end
+  if problem or search.found then return problem end
+  search.found = name
+  self.node = name
+  self.is_checked = true
+end
+
+---@param self phub.console.connection
 ---@param search phub.console.search
 ---@param target string
-local function attempt(search, target)
+local function attempt(self, search, target)
   local problem = link.dial(target)
   for _, name in ipairs(problem and {} or core.node_list()) do
-    if name ~= search.suspect and not search.found then
-      problem = link.check_answer(name)
-      if not problem then search.found = search.found or name end
-    end
+    local is_silent = name == self.node and self.is_checked -- or there would be no search
+    if not is_silent and not search.found then problem = consider(self, search, name) end
   end
   search.problem = problem or search.problem
   search.attempts = search.attempts - 1
@@ -118,14 +150,14 @@ end
 ---@param self phub.console.connection
 ---@param search phub.console.search
 local function run_search(self, search)
-  for _, target in ipairs(list_targets(self)) do
+  local targets = list_targets(self)
+  for _, target in ipairs(targets) do
     if search.found then break end
     search.attempts = search.attempts + 1
-    assert(core.spawn(function() attempt(search, target) end))
-    await_attempts(search, HEAD_START_MS)
+    assert(core.spawn(function() attempt(self, search, target) end))
+    await_attempts(search, math.min(HEAD_START_MS, ALL_STARTS_MS / #targets))
   end
   await_attempts(search, math.huge)
-  self.node = search.found or self.node
   for _, name in ipairs(search.found and core.node_list() or {}) do
     if name ~= search.found then core.node_disconnect(name) end
   end
@@ -135,17 +167,25 @@ end
 
 -- All requests share one search. It has a process of its own, so that it outlasts the request that has begun it.
 ---@param self phub.console.connection
----@param suspect? string
 ---@return phub.console.search
-local function find_node(self, suspect)
+local function find_node(self)
   local search = self.search
   if not search then
-    search = { suspect = suspect, attempts = 0 }
+    search = { attempts = 0 }
     self.search = search
     assert(core.spawn(function() run_search(self, search) end))
   end
   while not search.is_over do core.sleep(POLL_MS) end
   return search
+end
+
+---@param search phub.console.search
+---@return phub.console.error
+local function failure_of(search)
+  local problem = search.refusal or search.problem or "no node answers"
+  local err = core.error("noconnection", problem) --[[@as phub.console.error]]
+  if search.refusal then err.other_cluster = true end
+  return err
 end
 
 -- ---- Questions
@@ -160,7 +200,7 @@ end
 function Connection:replace()
   self.pending = self.pending + 1
   local _ <close> = self
-  return find_node(self, clusters.is_connected(self.node) and self.node or nil).found ~= nil
+  return find_node(self).found ~= nil
 end
 
 ---@param question table
@@ -170,9 +210,9 @@ end
 function Connection:ask(question, timeout, each)
   self.pending = self.pending + 1
   local _ <close> = self
-  if not clusters.is_connected(self.node) then
+  if not self.is_checked or not clusters.is_connected(self.node) then
     local search = find_node(self)
-    if not search.found then return nil, core.error("noconnection", search.problem or "no node answers") end
+    if not search.found then return nil, failure_of(search) end
   end
   return link.ask(self, question, timeout or ANSWER_MS, each)
 end
@@ -189,10 +229,15 @@ end
 
 ---@param cluster phub.cluster_identity  of the node that is connected. It gains the members that join later
 ---@param targets string  as for --at
+---@param can_write boolean
 ---@return phub.console.connection
-function Connection.new(cluster, targets)
+function Connection.new(cluster, targets, can_write)
   local self = setmetatable({ node = cluster.nodes[1], cluster = cluster, targets = node_options.split_targets(targets),
-    addresses = {}, pending = 0, used_at = core.now() }, Connection)
+    can_write = can_write, is_checked = true, lacks_actors = {}, addresses = {}, pending = 0, used_at = core.now() },
+    Connection)
+  monitors.add(function(event, name)
+    if event == "nodedown" and name == self.node then self.is_checked = false end
+  end)
   core.spawn(function() close_when_idle(self) end)
   return self
 end

@@ -20,10 +20,11 @@ local function run(given, node)
   if err then return command.failed(err) end
   local cluster, problem = link.identify(node)
   if not cluster then return command.failed(assert(problem)) end
-  if given.write then link.pin(cluster) end
-  local connection = require "phub.command.console.connection".new(cluster, link.fallbacks(cluster, given.at))
+  link.pin(cluster)
+  local can_write, targets = given.write == true, link.fallbacks(cluster, given.at)
+  local connection = require "phub.command.console.connection".new(cluster, targets, can_write)
   local console, failure = require "phub.command.console.server".start {
-    port = port, link = connection, can_write = given.write == true, cluster = clusters.describe(cluster),
+    port = port, link = connection, can_write = can_write, cluster = clusters.describe(cluster),
   }
   if not console then return command.failed(assert(failure)) end
   console.cluster:read_presence() -- so that the present members can stand in, also if no page is open yet

@@ -117,11 +117,12 @@ local function run(request, is_added, given, cluster)
   return request.run(node, given, cluster)
 end
 
----@param err phub.error
+---@param err phub.error|phub.console.error
 ---@return phub.httpd.response
 local function report(err)
-  local message = err.suspended and err.message or tostring(err)
-  local fields = { code = err.code, message = message, suspended = err.suspended, rolled_back = err.rolled_back }
+  local is_explained = err.suspended or err.other_cluster
+  local fields = { code = err.code, message = is_explained and err.message or tostring(err), suspended = err.suspended,
+    rolled_back = err.rolled_back, other_cluster = err.other_cluster }
   return respond(422, "application/json", json.encode { error = fields })
 end
 
