@@ -45,6 +45,18 @@ function excerpts.value(value)
   return excerpts.text(value)
 end
 
+--- True for a result of excerpts.value or excerpts.change that omits something. Histories store no flag for that, so
+--- a rare whole string looks the same.
+---@param excerpt any
+---@return boolean
+function excerpts.is_cut(excerpt)
+  if type(excerpt) ~= "string" then return false end
+  local lacks_end = #excerpt >= VALUE_BYTES - 1 and excerpt:sub(-3) == "..."
+  local lacks_start = #excerpt > CONTEXT_BYTES and excerpt:sub(1, 3) == "..."
+  local lacks_fields = excerpt:find "^{.*%.%.%." ~= nil
+  return lacks_end or lacks_start or lacks_fields
+end
+
 -- ---- Changes
 
 -- Of two long strings, the parts from just before their first difference.

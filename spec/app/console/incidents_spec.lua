@@ -132,6 +132,16 @@ describe("the console in incidents", function()
     view:picture "list"
   end)
 
+  it("marks what the history has shortened, and passes no table off as a string", function()
+    local list = "[" .. ('"abcdefghij",'):rep(30) .. "1]"
+    for i, args in ipairs { '"whole..."', ('"%s"'):format(("x"):rep(200)), list } do
+      console:ask("call", { id = "job:large", method = "keep", args = args, key = "k" .. i })
+    end
+    view:visit "actor?id=job:large&tab=history"
+    view:see('{"abcdefghij", ', "ins")
+    assert.same({ 2, 1 }, { view:count "ins .cut", view:count "del .cut" })
+  end)
+
   it("makes a refused call again, and names the error of a call that suspends its actor", function()
     view:visit "actor?id=job:till"
     review_call("spend", "")
@@ -158,6 +168,16 @@ describe("the console in incidents", function()
     view:see("ring", "table")
     view:see("2100-01-01 09:00", "table")
     view:picture "sleeper"
+  end)
+
+  it("names only three of many lost nodes in the banner", function()
+    local banner = console_page(browser:open(console.address))
+    banner:see("job", "nav")
+    banner.page:run [[return import('./api.js').then(({ session }) => {
+      const states = Object.fromEntries([...'abcde'].map(name => [name, 'lost']));
+      Object.defineProperty(session, 'states', { get: () => states, set() {} });
+    })]]
+    banner:see("a, b, c and 2 more are lost.", ".alerts")
   end)
 
   it("marks a view that is not refreshed when the node of its actor is killed", function()

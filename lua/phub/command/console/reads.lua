@@ -2,13 +2,13 @@
 local collect = require "phub.command.console.collect"
 local concurrently = require "phub.command.base.concurrently"
 local core = require "phub.core"
+local excerpt = require "phub.command.console.excerpt"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.base.lines"
 local link = require "phub.command.base.link"
 local members = require "phub.command.base.members"
 local schema = require "phub.internal.schema"
 local sorted_keys = require "phub.internal.sorted_keys"
-local state_json = require "phub.command.state.json"
 
 local reads = {} ---@type table<string, phub.console.request>
 
@@ -46,14 +46,11 @@ reads.stored = { fields = {}, run = function(node)
 end }
 reads.memory = { fields = {}, run = function(node) return node:ask({ "memory", MEMORY_MS }, MEMORY_MS + ANSWER_MS) end }
 
--- A message may hold what no state can, such as a reference.
 ---@param value any
----@return string
-local function value_text(value)
-  if value == core.json_null then return state_json.text(nil) end
-  local ok, text = pcall(state_json.text, value)
-  local is_readable = ok and not text:find('{"$packed":', 1, true)
-  return is_readable and text or lines.value(value)
+---@return table
+local function excerpt_of(value)
+  if value == core.json_null then value = nil end
+  return excerpt(value)
 end
 
 ---@param line phub.tail.line
@@ -64,8 +61,8 @@ local function tail_line(line)
     is_server = line.is_server, hub = line.hub }
   if not line.args then return shown end
   shown.args = {}
-  for i, arg in ipairs(line.args) do shown.args[i] = value_text(arg) end
-  if line.result ~= nil then shown.result = value_text(line.result) end
+  for i, arg in ipairs(line.args) do shown.args[i] = excerpt_of(arg) end
+  if line.result ~= nil then shown.result = excerpt_of(line.result) end
   return shown
 end
 

@@ -4,6 +4,7 @@
 local collect = require "phub.command.console.collect"
 local conditions = require "phub.app.command.base.conditions"
 local core = require "phub.core"
+local excerpt = require "phub.command.console.excerpt"
 local find_pages = require "phub.app.find.pages"
 local format = require "phub.app.rows.format"
 local json = require "phub.inspect.json"
@@ -141,7 +142,7 @@ reads.history = { fields = { id = ID, offset = OFFSET }, run = function(node, gi
   for _, entry in ipairs(page.items) do
     entry.text = lines.outcome(entry)
     for _, change in pairs(entry.changes) do
-      for side, stored in pairs(change) do change[side] = state_json.text(stored) end
+      for side, stored in pairs(change) do change[side] = excerpt(stored) end
     end
   end
   return page

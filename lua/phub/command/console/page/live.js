@@ -8,6 +8,7 @@ import { duration, h, notice, update } from './dom.js';
 const PULSE_MS = 1000;
 const OVERDUE_MS = 2500; // of a request
 const TICK_MS = 250;
+const NAMED = 3; // absent nodes
 const REST = 10; // times the duration of a request, so that an expensive view is refreshed less often
 const MAX_REST_MS = 10000;
 const TRANSIENT = ['unreachable', 'noconnection', 'node_receive_timeout'];
@@ -39,9 +40,18 @@ function untilChange(ms) {
 // ---- what the view says about itself
 
 function outageText() {
+  if (pulse.error?.other_cluster) return `${pulse.error.message}. Start a new console for another cluster.`;
   if (pulse.error && !['noconnection', 'node_receive_timeout'].includes(pulse.error.code)) return pulse.error.message;
   const silence = `${session.node ?? 'The node'} does not answer`;
   return pulse.error ? `${silence}, and no other node does. The console keeps trying.` : `${silence}.`;
+}
+
+// The banner stays on the screen, so it names only a few nodes. The overview has all.
+function absenceText(state, ofOne, ofMany) {
+  const names = nodesThatAre(state);
+  if (names.length === 0) return '';
+  const more = names.length > NAMED ? ` and ${names.length - NAMED} more` : '';
+  return `${names.slice(0, NAMED).join(', ')}${more} ${names.length === 1 ? ofOne : ofMany}. `;
 }
 
 function showFreshness() {
@@ -51,8 +61,7 @@ function showFreshness() {
   const isStale = isOffline || late.length > 0;
   const age = Date.now() - Math.min(...(isOffline ? loaded : late).map(block => block.loadedAt));
   const ageText = Number.isFinite(age) && ` What you see is ${duration(Math.max(1000, Math.round(age / 1000) * 1000))} old.`;
-  const sentences = (state, text) => nodesThatAre(state).map(name => `${name} ${text} `);
-  const absences = [...sentences('silent', 'does not answer.'), ...sentences('lost', 'is lost.')];
+  const absences = absenceText('silent', 'does not answer', 'do not answer') + absenceText('lost', 'is lost', 'are lost');
   view.classList.toggle('stale', isStale);
   view.classList.toggle('offline', isOffline);
   update(alert,

@@ -3,14 +3,14 @@ import { ask, session } from './api.js';
 import { badge, card, childLink, code, counted, duration, empty, filter, h, heading, link, muted, notice, table, time, url }
   from './dom.js';
 import { live } from './live.js';
-import { value } from './values.js';
+import { excerpt } from './values.js';
 
 const MAX_LINES = 200;
 const LEASE_MS = 10000; // of a tap
 
 const subject = ({ actor, hub, is_server: isServer }) => (isServer ? link('process', { target: actor, hub }, actor) : childLink(actor));
-const call = ({ method, args }) => code([method, args && ['(', args.map((arg, i) => [i > 0 && ', ', value(arg)]), ')']]);
-const outcome = line => [badge(line.outcome, line.text), line.result && [' ', value(line.result)]];
+const call = ({ method, args }) => code([method, args && ['(', args.map((arg, i) => [i > 0 && ', ', excerpt(arg)]), ')']]);
+const outcome = line => [badge(line.outcome, line.text), line.result && [' ', excerpt(line.result)]];
 
 export function tail({ target = '', messages }, signal) {
   const hasMessages = messages === 'on';
@@ -50,7 +50,7 @@ export function tail({ target = '', messages }, signal) {
     head,
     live(signal, async () => {
       if (!isPaused) await poll();
-      const rows = lines.map(line => [time(line.time), subject(line), call(line), h('span.exact', {}, line.sender), outcome(line), duration(line.ms)]);
+      const rows = lines.map(line => [time(line.time), subject(line), call(line), h('span.exact.sender', {}, line.sender), outcome(line), duration(line.ms)]);
       return [
         lost > 0 && notice(`${counted(lost, 'line')} lost, because methods end faster than the page reads.`, 'warn'),
         resumedAt && notice(['The tail was interrupted until ', time(resumedAt), ', so lines may be missing.'], 'warn'),

@@ -30,3 +30,6 @@ export function value(text) {
     return h(part.startsWith('"') ? 'span.string' : 'span.literal', {}, part);
   }));
 }
+
+// A value of a history or of the tail, which record only a part of a large one.
+export const excerpt = ({ text, is_cut: isCut }) => [value(text), isCut && h('span.cut', {}, 'shortened')];

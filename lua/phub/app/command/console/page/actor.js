@@ -5,7 +5,7 @@ import { badge, card, code, counted, due, duration, empty, h, heading, muted, no
   sorted, table, time, url } from './dom.js';
 import { live } from './live.js';
 import { runCard, whereabouts } from './runs.js';
-import { indent, value } from './values.js';
+import { excerpt, indent, value } from './values.js';
 
 const TIMERS = 100; // on a page
 const NO_STATE = 'This actor has no saved state. It was never called, or it was deleted.';
@@ -63,7 +63,7 @@ async function rowsTab(params, signal) {
 function changes(entry) {
   return [
     sorted(entry.changes).map(([field, change]) => h('p', {},
-      code([field, ' ', change.old && h('del', {}, value(change.old)), ' ', change.new && h('ins', {}, value(change.new))]))),
+      code([field, ' ', change.old && h('del', {}, excerpt(change.old)), ' ', change.new && h('ins', {}, excerpt(change.new))]))),
     sorted(entry.rows).map(([name, count]) => h('p', {}, code(name), ' ', muted(counted(count, 'row')))),
     entry.omitted && muted(`${counted(entry.omitted, 'field')} not recorded`),
   ];
