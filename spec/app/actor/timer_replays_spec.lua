@@ -36,6 +36,10 @@ local function declare()
     if not _G.is_fixed then error "a bug" end
     self:note "set"
   end
+  function Clock:cancel_and_charge()
+    self:note(("%s %s"):format(actor.cancel("note", "due"), actor.cancel("note", "due")))
+    self.charge()
+  end
   function Clock.cancel(_, ...) return actor.cancel(...) end
   function Clock.set_and_cancel()
     actor.after(HOUR, "note", "brief")
@@ -91,6 +95,16 @@ describe("a replay", function()
     cluster[1]:run(function() _G.is_fixed = true end)
     cluster:sleep(2 * HOUR)
     assert.same({ "set 10", "late 70" }, runs(cluster))
+  end)
+
+  it("gets the same results from actor.cancel for a timer that has become overdue", function()
+    local cluster <close>, bank = start { is_bank_down = true }
+    cast(cluster, "set", "after", MINUTE, "note", "due")
+    cast(cluster, "cancel_and_charge")
+    cluster:sleep(10 * MINUTE)
+    bank.is_up = true
+    cluster:sleep(10 * MINUTE)
+    assert.same({ "true false 0" }, runs(cluster))
   end)
 
   it("fires overdue timers in the order of their due times, among those that were saved", function()

@@ -102,6 +102,25 @@ describe("through a crash, a callback", function()
     assert.equal(1, c:state "a".n)
   end)
 
+  it("gets the same results from cancel_timer, before and after its first call", function()
+    local c <close> = replayed(function(state, is_new)
+      for _ = 1, 2 do
+        for _, name in ipairs { "x", "x", "y" } do
+          gen_server.timer(name, 1000)
+          process.sleep(is_new and 1 or 50 + 10 * #state.log)
+          table.insert(state.log, gen_server.cancel_timer(name))
+          table.insert(state.log, gen_server.cancel_timer(name))
+        end
+        once.call("b", "note", state.log)
+      end
+    end)
+    assert.is_nil(suspension(c))
+    local log = c:state "a".log
+    assert.same(c:state "b".log[2], log)
+    assert.same({ 12, false }, { #log, log[12] })
+    for i = 3, #log, 2 do assert.is_true(log[i] < log[i - 2]) end
+  end)
+
   it("spawns, signals and sets send_after in each attempt", function()
     local c <close> = replayed(function(_, is_new)
       local witness = process.whereis "witness"

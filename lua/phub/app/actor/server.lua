@@ -381,6 +381,7 @@ function server.module(def)
     dependants = function() return owner.child_ids(def) end,
     erasure_notice = function(id) return owner.erasure_notice(def, id) end,
     has_durable_sleeps = true,
+    hides_time_left = true,
     is_rehearsed = true,
     rehearsed_difference = rehearsed_difference,
     place_of = place_of,

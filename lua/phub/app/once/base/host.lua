@@ -102,6 +102,10 @@ DEFAULT.may_change_from = true
 ---@type boolean
 DEFAULT.has_durable_sleeps = false
 
+--- The callbacks learn only whether a cancelled timer was set, so a journal need not record the time that was left.
+---@type boolean
+DEFAULT.hides_time_left = false
+
 --- The server handles no message of a topic, so a callback must not subscribe.
 ---@type boolean
 DEFAULT.drops_topics = false

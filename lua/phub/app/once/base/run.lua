@@ -71,6 +71,8 @@ local runs = {}
 ---@field after_failure? function  a send that follows the save of a suspension, or of the removal of the journal
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field timer_names string[]  of those timers, if the run's own message is a timer
+---@field cancel_counts? table<string, integer>  by name: how often it has cancelled a timer that was set
+---@field unwritten_notes? table<integer, true>  the entries, and 0 for the message, whose notes journal.write has to save
 ---@field timer_facts? any[]  while rehearsals are on: see timers.recall
 ---@field unordered_loops? phub.once.unordered_loops
 ---@field outbox_refusal? phub.error  that one of its casts has raised

@@ -6,6 +6,8 @@ local backpressure = require "phub.app.once.delivery.backpressure"
 local core = require "phub.app.core"
 local notes = require "phub.app.once.replay.notes"
 local rehearsal = require "phub.app.once.replay.rehearsal"
+local release = require "phub.internal.release"
+local rules = require "phub.app.once.replay.rules"
 local stable_ids = require "phub.app.once.replay.stable_ids"
 
 local timers = {}
@@ -48,6 +50,28 @@ local function backdate(self, name, ms, options, note, keeps_due, first)
   return name, ms, options, note, keeps_due, first
 end
 
+-- The time that was left when the first attempt cancelled the timer. The note is by name, so a deploy that adds a cancel
+-- gives no timer the time of another.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param ms number  what is left now
+---@param name string
+---@return number
+local function recall_time_left(self, run, ms, name)
+  if self.host.hides_time_left or rules.of(self, run) < release.V0_10 then return ms end
+  local counts = run.cancel_counts or {}
+  local count = (counts[name] or 0) + 1
+  counts[name] = count
+  run.cancel_counts = counts
+  local times = notes.get(run, "time_left") or {}
+  times[name] = times[name] or {}
+  if not times[name][count] then
+    times[name][count] = ms
+    notes.set_lazily(self, run, "time_left", times)
+  end
+  return times[name][count]
+end
+
 --- Sets or cancels a timer. Only a lack of memory makes that fail. The callback must not commit without the change, so
 --- the instance then crashes.
 ---@param self phub.once.instance
@@ -63,6 +87,7 @@ function timers.change(self, run, change, ...)
     result, err = change(...)
   end
   if err then self:or_crash(error, err, 0) end
+  if type(result) == "number" then result = recall_time_left(self, run, result, (...)) end
   run:add("timers", result)
   local _, ms = ...
   if not self.salt and type(ms) == "number" and ms > 0 then stable_ids.add_salt(self) end

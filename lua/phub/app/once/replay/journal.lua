@@ -141,6 +141,18 @@ function journal.remove(self)
   self.journal = nil
 end
 
+-- See notes.set_lazily.
+local function write_notes(self, run)
+  for number in next, run.unwritten_notes do
+    if number == 0 then
+      self:put(instances.JOURNAL, self.journal.head)
+    else
+      put_entry(self, number, run.entries[number])
+    end
+  end
+  run.unwritten_notes = nil
+end
+
 local function write(self, run)
   local list, length = self.journal.entries, #run.entries
   local rest = run.consumed ~= length and table.move(list, run.consumed + 1, #list, 1, {})
@@ -151,6 +163,7 @@ local function write(self, run)
     for i, entry in ipairs(rest) do put_entry(self, length + i, entry) end
     truncate(self, length + #rest)
   end
+  if run.unwritten_notes then write_notes(self, run) end
   run.written, run.consumed = length, length
   run.owes_write = nil
   run.failed_step = nil

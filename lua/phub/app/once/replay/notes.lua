@@ -116,6 +116,21 @@ function notes.get(run, key) return read(run, last_wait(run), key) end
 ---@param value any
 function notes.set(self, run, key, value) write(self, run, last_wait(run), key, value) end
 
+--- Sets such a note, which is saved before anything else leaves the callback. Frequent changes cost only one write.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param key string
+---@param value any
+function notes.set_lazily(self, run, key, value)
+  local number = last_wait(run)
+  local record = run.entries[number] or run.message
+  record.notes = record.notes or {}
+  record.notes[key] = value
+  if not self.journal then return end
+  run.unwritten_notes = run.unwritten_notes or {}
+  run.unwritten_notes[number or 0] = true
+end
+
 -- The time at which the run has passed its latest call, step or sleep, or else at which it began.
 local function recorded_time(self, run)
   local wait, log = run.entries[last_wait(run)], run.sleep_log
