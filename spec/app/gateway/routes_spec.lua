@@ -242,6 +242,7 @@ describe("routes", function()
       assert.is_nil(body.error.message:find "confidential")
     end
     eventually(function() return node.process.errors:find "POST /run has failed: body:1: a confidential error" end)
+    assert.not_matches("phub/app/gateway", node.process.errors:match "has failed: body:1: a confidential error[^\n]*")
   end)
 
   it("end a handler that hangs or computes for ever", function()

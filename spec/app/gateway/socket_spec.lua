@@ -141,6 +141,10 @@ describe("gateway.socket", function()
       protocol.await_log(node, name .. " of the socket /own/{name} has failed: [^\n]*the planted bug")
     end
     protocol.await_log(node, "the process of the socket /own/{name} has exited")
+    for line in node.process.errors:gmatch "[^\n]*of the socket [^\n]*the planted bug[^\n]*" do
+      assert.matches("stack traceback:.*protocol_app.lua", line)
+      assert.not_matches("phub/app/gateway", line)
+    end
     assert.equal("still", ask(bystander, "still"))
   end)
 

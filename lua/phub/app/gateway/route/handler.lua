@@ -2,6 +2,7 @@
 local admission = require "phub.app.gateway.limits.admission"
 local async = require "phub.internal.async"
 local Attempt = require "phub.app.gateway.route.attempt"
+local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
@@ -72,7 +73,7 @@ local function log(route, what) core.log("error", ("gateway: the route %s %s"):f
 
 ---@param raised any
 ---@return { raised: any, traceback: string }
-local function with_traceback(raised) return { raised = raised, traceback = "\n" .. core.traceback(2) } end
+local function with_traceback(raised) return { raised = raised, traceback = core.traceback(2) } end
 
 --- A call that did not run says nothing about the handler around it.
 ---@param err phub.error
@@ -97,7 +98,9 @@ local function failure_of(route, attempt, raised, traceback)
   if BAD_INPUT[code] then return BAD_INPUT[code](raised.message) end
   local is_of_call = code and not MISTAKES[code] and not async.is_exit(raised)
   local failed = is_of_call and failure_of_call(raised, attempt) or route_failed(raised)
-  if failed.status == 500 or failed.status == 504 then log(route, "has failed: " .. core.text(raised) .. traceback) end
+  if failed.status == 500 or failed.status == 504 then
+    log(route, "has failed: " .. core.text(raised) .. "\n" .. causes.trim(traceback))
+  end
   return failed
 end
 

@@ -5,6 +5,7 @@
 local admission = require "phub.app.gateway.limits.admission"
 local async = require "phub.internal.async"
 local Attempt = require "phub.app.gateway.route.attempt"
+local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local entry_points = require "phub.internal.entry_points"
 local failure = require "phub.app.gateway.base.failure"
@@ -83,8 +84,8 @@ end
 ---@param raised any
 ---@return string
 local function with_traceback(raised)
-  local cause, traceback = async.unwrap(raised, debug.traceback("", 2))
-  return core.text(cause) .. traceback
+  local cause, traceback = async.unwrap(raised, core.traceback(2))
+  return core.text(cause) .. "\n" .. causes.trim(traceback)
 end
 
 -- The process outlives the callback, so this ends what the end of a route's process would.
