@@ -97,6 +97,7 @@ describe("phub serve", function()
     end
     assert.equal(1, count_and_stop(serve()))
     assert_refused(serve("-n", "3"), "move its files to " .. storage .. "/node1")
+    assert_refused(serve("-n", "3"), ("restore into each of %s/node1 to %s/node3"):format(storage, storage))
     assert(os.rename(storage, folder .. "/moved"))
     assert(uv.fs_mkdir(storage, 448))
     assert(os.rename(folder .. "/moved", storage .. "/node1"))

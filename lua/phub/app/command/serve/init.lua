@@ -225,8 +225,12 @@ local function check_storage(given)
   local storage, count = given.storage, 0
   if given.n then
     if not is_used(storage) then return end
-    return ("%s belongs to a single node: choose another --storage, or move its files to %s")
-      :format(storage, subdirectory(storage, 1))
+    local first, last = subdirectory(storage, 1), subdirectory(storage, math.tointeger(tonumber(given.n)) or 1)
+    local problem = ("%s belongs to a single node: choose another --storage, or move its files to %s")
+      :format(storage, first)
+    if first == last then return problem end
+    return ("%s. If it comes straight from `phub restore`, empty it and restore into each of %s to %s")
+      :format(problem, first, last)
   end
   while is_used(subdirectory(storage, count + 1)) do count = count + 1 end
   if count > 0 then return ("%s was used with -n: add -n %d, or choose another --storage"):format(storage, count) end
