@@ -146,7 +146,7 @@ describe("a leaving node", function()
     move(c, "b", 3)
     c:sleep(500)
     assert.equal(c[3].name, node_of(c, "b"))
-    assert_stops_after(20, 2, c)
+    assert_stops_after(19.5, 2, c) -- the rest of the step
     assert.same({ 1, { 1 } }, { c:state "a".n, payments(c, 1) })
   end)
 end)
