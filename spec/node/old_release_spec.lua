@@ -1,4 +1,5 @@
 require "phub" -- which gives errors their text
+local stub = require "luassert.stub"
 local testing = require "phub.testing"
 
 describe("phub status", function()
