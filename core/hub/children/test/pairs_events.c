@@ -1,7 +1,8 @@
 /* The events of pairs.h. Each records what it permits or demands of the history's end. */
 #include "pairs.h"
 
-enum { CALLBACK_MS = 500, REFUSAL_MS = 10000, DRAIN_MS = 600000, RESTART_PATIENCE_MS = 5000 };
+enum { CALLBACK_MS = 500, REFUSAL_MS = 10000, RESTART_PATIENCE_MS = 5000 };
+enum { DRAIN_MS = 300000 }; /* less than a history may last, so that a drain can be repeated */
 
 const char *const pairs_restart_names[] = {[PH_RESTART_PERMANENT] = "permanent",
                                            [PH_RESTART_TRANSIENT] = "transient",
@@ -258,10 +259,22 @@ static bool is_new_spec_undone(const pairs_history *y) {
   return false;
 }
 
-/* A plain child that a drain has kept leaves only when the operator repeats the drain. */
+static bool is_passed_over_for_hang(const pairs_history *y) {
+  for (int i = 0; i < PAIRS_NODES; i++) {
+    ph_hub *h = y->has_left[i] ? NULL : y->s->n[i].hub;
+    const ph_row *r = h ? ph_hub_find(h, "c0", 2) : NULL;
+    const ph_fact *pass = r ? ph__pass_find(r, &h->self) : NULL;
+    if (pass && pass->serial && ph__pass_of(pass)->has_hung) return true;
+  }
+  return false;
+}
+
+/* A child that a drain has kept leaves only when the operator repeats the drain, if a further try
+ * would cost its state or could hang again. */
 static void repeat_drain(pairs_history *y, int node) {
   const ph_child *c = y->has_left[node] ? NULL : pairs_child_on(y, node);
-  if (!c || !c->is_kept || c->state != PH_CH_RUNNING) return;
+  if (!c || c->state != PH_CH_RUNNING) return;
+  if (!c->is_kept && !is_passed_over_for_hang(y)) return;
   ph_hub *h = c->hub;
   if (!h->life.is_drained || !ph_list_empty(&h->moves.drains)) return;
   ph_drain *d = &y->repeated_drains[node];
