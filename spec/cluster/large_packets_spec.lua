@@ -47,7 +47,8 @@ describe("over a path that drops large packets", function()
   end)
 
   it("large messages are lost if both nodes allow large segments", function()
-    local listener, dialler = connect(1280, UNLIMITED, UNLIMITED)
+    local in_clear = UNLIMITED .. " tls = false," -- the handshake of OpenSSL 3.5 has large packets itself
+    local listener, dialler = connect(1280, in_clear, in_clear)
     assert.is_string(echo(dialler, listener, 1000))
   end)
 end)

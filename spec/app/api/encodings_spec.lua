@@ -103,7 +103,10 @@ describe("a date of HTTP", function()
     assert.is_nil(dates.parse "")
   end)
 
-  it("stays in the future, however large its year is", function()
-    assert.is_true(dates.parse "Sun, 06 Nov 999999999 08:49:37 GMT" > dates.parse "Sun, 06 Nov 9999 08:49:37 GMT")
+  it("never lands in the past, however large its year is", function()
+    local function parse(year) return dates.parse(("Sun, 06 Nov %d 08:49:37 GMT"):format(year)) end
+    assert.is_true(parse(9999999) > parse(9999))
+    local beyond_integers = parse(999999999) -- no date for the libcurl of Debian 13
+    assert.is_true(beyond_integers == nil or beyond_integers > parse(9999))
   end)
 end)
