@@ -72,6 +72,7 @@ function clients.start_greeter()
 end
 
 function clients.start()
+  here.has_clients = true
   for _, id in ipairs(here.plan.busy) do process.spawn(send_to, id) end
   process.spawn(publish, "init_topic")
   process.spawn(publish, "later_topics")

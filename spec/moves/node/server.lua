@@ -102,7 +102,8 @@ end
 function server.terminate(state)
   local child, entry = here.plan.children[state.id], note("terminate", state)
   local _ <close> = setmetatable({}, { __close = function() entry.exited = process.now() end }) -- also if killed
-  if child.asks and state.version > 0 then ask(child) end
+  local has_service = here.has_clients -- a static child may move before its service has started
+  if child.asks and has_service and state.version > 0 then ask(child) end
   here.delay "terminate"
   if child.terminate_ms then process.sleep(child.terminate_ms) end
   entry.ended = process.now()
