@@ -1,4 +1,4 @@
--- Lists for users whose tokens lack a claim.
+-- Lists for users whose tokens lack a claim, or for whom a lookup fails.
 local folders = require "spec.support.folders"
 local testing = require "phub.testing"
 
@@ -29,16 +29,31 @@ local SERVED = {
     "local where = Log('b'):count { level = 1 } where.org = user.org or 'acme' return where",
     "shared.org = user.org or 'acme' return shared" },
 }
+local UNAVAILABLE = {
+  exit = { "return { org = Log('d'):fail() }", "local me = Log('d'):fail() return { org = me and me.org }",
+    "local team = Log('d'):fail() return { org = team and Log('unasked'):count(team) }",
+    "return { org = Log('d'):fail(), level = Log('e'):count(1) }" },
+  noconnection = { "local reply = http.request { url = DOWN } return { org = reply and reply.body }" },
+  sql = { "local rows = db:read 'broken' return { org = rows and rows[1].org }" },
+}
+local TOLERATED = {
+  ["a b"] = { "return { org = Log('d'):fail() or {} }", "Log('d'):fail() return {}",
+    "return { org = Log('d'):refuse() }",
+    "for _ = 1, 999 do if not Log('d'):fail() then return {} end end http.was_endless = true" },
+  a = { "return { org = Log('d'):fail() or 'acme' }", "Log('d'):fail() return { org = Log('d'):count 'acme' }" },
+}
 
 local APP = [[
   local actor, json = require "phub.actor", require "phub.json"
-  local http, URL = require "phub.http", "http://teams.example/"
+  local http, URL, DOWN = require "phub.http", "http://teams.example/", "http://down.example/"
   local db, shared = require "phub.sql".pool(), {}
   local Log = actor("log", { state = { calls = 0 } })
   function Log:count(user)
     self.calls = self.calls + 1
     return user or self.calls
   end
+  function Log.fail() error "a bug" end
+  function Log.refuse() return nil, "no_org" end
   local function list(where)
     return { params = "org: string?", query = function(...) return { where = where(...) } end }
   end
@@ -56,7 +71,7 @@ describe("a list", function()
 
   setup(function()
     local lists = {}
-    for _, group in ipairs { REFUSED, SERVED } do
+    for _, group in ipairs { REFUSED, SERVED, UNAVAILABLE, TOLERATED } do
       for _, codes in pairs(group) do
         for _, code in ipairs(codes) do
           names[code] = "list" .. #lists
@@ -67,12 +82,14 @@ describe("a list", function()
     local file = folders.new() .. "/app.lua"
     folders.write(file, APP:format(table.concat(lists, ",\n")))
     cluster = testing.cluster { nodes = 1, actors = file,
-      http = function()
+      http = function(request)
         table.insert(requests, "http")
+        if request.url:find "down" then return { unsent = true } end
         return { body = "x" }
       end,
       sql = function(text)
         table.insert(requests, text)
+        if text == "broken" then return nil, { sqlstate = "57014" } end
         return { { team = "red" } }
       end }
     cluster[1]:run(function()
@@ -114,6 +131,28 @@ describe("a list", function()
     end
     assert.equal(0, calls_of "staff")
     assert.same({}, requests)
+    assert.is_nil(cluster[1]:run(function() return require "phub.http".was_endless end))
+  end)
+
+  it("is unavailable if a failed lookup has removed a condition, and repeats no request to find that out", function()
+    for expected, codes in pairs(UNAVAILABLE) do
+      for _, code in ipairs(codes) do
+        local response = get(code)
+        assert.equal(503, response.status, code)
+        assert.equal(expected, response.json.error.code, code)
+      end
+    end
+    assert.same({ 1, 0, 2 }, { calls_of "e", calls_of "unasked", #requests })
+  end)
+
+  it("is served after a refusal, and after a failure that the query handles", function()
+    for expected, codes in pairs(TOLERATED) do
+      for _, code in ipairs(codes) do
+        local response = get(code)
+        assert.equal(200, response.status, code)
+        assert.equal(expected, require "spec.app.support.items".names(response.json.rows), code)
+      end
+    end
     assert.is_nil(cluster[1]:run(function() return require "phub.http".was_endless end))
   end)
 end)

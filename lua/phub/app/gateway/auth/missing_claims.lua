@@ -7,6 +7,9 @@
 --
 -- These trials run with a claim that the user lacks, so their calls, HTTP requests and SQL reads are not performed.
 -- They get the results of the real run.
+--
+-- A failed request loses a condition in the same way, as in `{ org = User(user.sub):org() }` during a failover. There
+-- the marker takes the place of the request's result.
 local core = require "phub.core"
 local once = require "phub.app.once"
 local query = require "phub.app.find.query"
@@ -112,20 +115,30 @@ end
 ---@param user phub.gateway.user
 ---@return any query
 ---@return string? claim  whose absence has removed a condition, as in "team.id"
+---@return phub.error? failure  of a request, if that has removed a condition
 function missing_claims.run(run, user)
   local outcomes = {} ---@type phub.gateway.outcomes
   local absent = {} ---@type table<string, true>
   local wanted = run_observed(recording.record(outcomes), run, user, function(path) absent[path] = true end)
-  if type(wanted) ~= "table" or next(absent) == nil then return wanted end
+  local failure = recording.failure(outcomes)
+  local needs_trials = failure ~= nil or next(absent) ~= nil
+  if type(wanted) ~= "table" or not needs_trials then return wanted end
 
   wanted = recording.copy(wanted) -- a trial may write its marker into the same tables
   local real = flatten(wanted.where)
+  local function shows_lost_condition(context, on_absent)
+    local ok, trial = pcall(run_observed, context, run, user, on_absent)
+    return ok and type(trial) == "table" and has_lost_condition(real, flatten(trial.where))
+  end
   for _, claim in ipairs(sorted_keys(absent)) do
     for _, marker in ipairs(MARKERS) do
       local function substitute(path) return path == claim and marker or nil end
-      local ok, trial = pcall(run_observed, recording.replay(outcomes), run, user, substitute)
-      if ok and type(trial) == "table" and has_lost_condition(real, flatten(trial.where)) then return wanted, claim end
+      if shows_lost_condition(recording.replay(outcomes), substitute) then return wanted, claim end
     end
+  end
+  if not failure then return wanted end
+  for _, marker in ipairs(MARKERS) do
+    if shows_lost_condition(recording.replay(outcomes, marker), function() end) then return wanted, nil, failure end
   end
   return wanted
 end

@@ -97,14 +97,16 @@ end
 ---@param args table<string, any>
 ---@return phub.find.query?
 ---@return string? claim  for whose absence the user is refused
+---@return phub.error? failed_lookup  that has removed a condition
 local function query_of(list, user, args)
-  local declared, claim
+  local declared, claim, failed_lookup
   if user then
-    declared, claim = missing_claims.run(function(claims) return list.query(claims, core.copy(args)) end, user)
+    local function run(claims) return list.query(claims, core.copy(args)) end
+    declared, claim, failed_lookup = missing_claims.run(run, user)
   else
     declared = list.query(nil, args)
   end
-  if not declared or claim then return nil, claim end
+  if not declared or claim or failed_lookup then return nil, claim, failed_lookup end
   local wanted = { select = {}, limit = query.DEFAULT_LIMIT, count = list.count }
   assert(type(declared) == "table", "query must return a table or nil")
   for key, value in pairs(declared) do wanted[key] = value end
@@ -141,13 +143,14 @@ function lists.get(request, config, type_name, list_name)
   local timeout = request.timeout or config.timeout
   local deadline = core.now() + timeout
   local pid = watchdog.begin_limit(request, core.now() + timeout, overdue, def)
-  local ok, wanted, claim = xpcall(query_of, debug.traceback, list, request.user, args)
+  local ok, wanted, claim, failed_lookup = xpcall(query_of, debug.traceback, list, request.user, args)
   watchdog.end_limit(pid)
   if not ok then
     core.log("error", ("gateway: the list %s of %s has failed: %s"):format(list_name, def.name, core.text(wanted)))
     return response.error(500, "list_failed", "the list has failed; the server's log has the reason", wanted)
   end
   if claim then return response.forbidden(LACKS_CLAIM:format(claim)) end
+  if failed_lookup then return response.error(503, failed_lookup.code, UNREADABLE, failed_lookup) end
   if not wanted then return response.forbidden() end
   wanted.after, wanted.limit = after, math.min(limit or math.huge, wanted.limit)
   return respond(request.lease, deadline, def, wanted)
