@@ -54,6 +54,14 @@ local function starts() return package.loaded.server.starts end
 local function place_of_child() return (phub.get_pid("h", "c1") or {}).node end
 local function drain(ms) return assert(phub.drain("h", { timeout = ms })) end
 
+--- Returns the result, and whether the drain has lasted until its timeout.
+local function drain_patiently()
+  local timeout = 600000
+  local began = phub.process.now()
+  local result = assert(phub.drain("h", { timeout = timeout }))
+  return result, phub.process.now() - began >= timeout
+end
+
 describe("a start that hangs on the new node", function()
   for _, place in ipairs { "before", "init", "after" } do
     for _, durable in ipairs { false, true } do
@@ -78,6 +86,36 @@ describe("a start that hangs on the new node", function()
     assert.equal(1, cluster[1]:run(drain, 70000).kept)
     cluster[2]:run(delay_starts)
     assert.equal(1, cluster[1]:run(drain, 5000).moved)
+  end)
+
+  for _, durable in ipairs { false, true } do
+    it(("ends each drain before its timeout: durable = %s"):format(durable), function()
+      local cluster <close> = new_cluster { durable = durable }
+      for _ = 1, 2 do
+        cluster[2]:run(delay_starts, math.huge)
+        local result, has_timed_out = cluster[1]:run(drain_patiently)
+        assert.same({ moved = 0, forced = 0, kept = 1 }, result)
+        assert.equal(1, cluster[2]:run(starts))
+        assert.equal(durable and 5 or 0, cluster[1]:run(function() return phub.call("h", "c1", 0) end))
+        assert.is_false(has_timed_out)
+      end
+    end)
+  end
+
+  it("does not end a drain while a third node still tries", function()
+    local cluster <close> = new_cluster { nodes = 3, durable = true }
+    cluster[2]:run(delay_starts, math.huge)
+    cluster[3]:run(function()
+      local server = package.loaded.server
+      local start = server.start
+      function server.start() error "not ready" end
+      phub.process.spawn(function()
+        phub.process.sleep(300000)
+        server.start = start
+      end)
+    end)
+    assert.equal(1, cluster[1]:run(drain_patiently).moved)
+    assert.equal(cluster[3].name, cluster[1]:run(place_of_child))
   end)
 
   it("also returns the children that are queued behind it", function()

@@ -50,12 +50,14 @@ static bool awaits_stalled_target(const ph_hub *h, int err) {
   return false;
 }
 
-/* True if the child is here because it has failed on a node that will try it again. */
+/* True if the child is here because it has failed on a node that will try it again. A start that
+ * has hung is not tried again: see is_retried in placement/reserve.c. A pass from before this drain
+ * cannot end it early, because a member withdraws such passes before it agrees on the new view. */
 static bool awaits_retry(const ph_hub *h, const ph_row *r) {
   const ph_fact *own_pass = ph__pass_find(r, &h->self);
   if (h->placement.reserve.size == 0 || (own_pass && own_pass->serial)) return false;
   for (const ph_fact *f = r->passes; f; f = f->next)
-    if (f->serial && ph__takes_children(h, f->owner)) return true;
+    if (f->serial && !ph__pass_of(f)->has_hung && ph__takes_children(h, f->owner)) return true;
   return false;
 }
 

@@ -70,10 +70,12 @@ int ph__r_spec(ph_rows *in, ph_spec **out) {
 
 /* ---- FACTS: id, state, number, serial; more: is it active, or about to be; does it act; since
  * when has a running one its state, or has the node the child by choice (PASSED); in a snapshot,
- * ph_testimony and ph__is_crashing. State 0: the fact is gone. */
+ * ph_testimony and ph__is_crashing. A pass has ph_pass.has_hung in place of the latter. State 0:
+ * the fact is gone. */
 
 void ph__w_fact(ph_batch *b, const ph_fact *f) {
-  ph__w_fact_with(b, f, PH_NO_TESTIMONY, false);
+  bool has_hung = f->state == PH_FACT_PASSED && ph__pass_of(f)->has_hung;
+  ph__w_fact_with(b, f, PH_NO_TESTIMONY, has_hung);
 }
 
 void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony, bool is_crashing) {

@@ -119,6 +119,12 @@ static void drop_fact(ph_hub *h, ph_fact *f) {
   ph__fact_drop(h, f);
 }
 
+static int set_pass(ph_hub *h, ph_row *r, ph_member *m, const ph_fact *f, bool has_hung) {
+  int err = ph__pass_set(h, r, m, f->num, f->serial, f->since);
+  if (!err) ph__pass_of(ph__pass_find(r, m))->has_hung = has_hung;
+  return err;
+}
+
 /* `passed`: the member has passed the child over, or did. Else it holds the child, or did. */
 static int fact_in(ph_hub *h, ph_member *m, ph_rows *in, bool passed) {
   const char *id;
@@ -129,7 +135,7 @@ static int fact_in(ph_hub *h, ph_member *m, ph_rows *in, bool passed) {
   ph_row *row = f.state ? ph__row_get(h, id, n) : ph__row_find(h, id, n);
   if (!f.state && !passed && f.serial == PH_HAS_SERVED) ph__need_served(h, id, n);
   if (!row) return f.state ? PH_ENOMEM : 0;
-  if (f.state && passed) return ph__pass_set(h, row, m, f.num, f.serial, f.since);
+  if (f.state && passed) return set_pass(h, row, m, &f, ph__r_is_crashing(in));
   ph_testimony testimony = ph__r_testimony(in);
   if (testimony > row->testimony) row->testimony = testimony & 3;
   if (ph__r_is_crashing(in)) row->has_crashed = row->was_crashing = true;
