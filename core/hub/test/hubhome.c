@@ -1,7 +1,8 @@
 /* Where each child belongs, worked out apart from the core: of all nodes that run the hub and have
  * the start function, the one with the first point at or after that of the id, or of its mirror
  * image, if the hub that has run longest was given that strategy. Drained nodes count for a child
- * only if no other node has its start function, and then a child stays on the one that runs it. */
+ * only if no other node has its start function, and then a child stays on the one that runs it,
+ * also during the backoff after a crash. */
 #include <xxhash.h>
 
 #include "hubsim.h"
@@ -114,6 +115,12 @@ static int chosen(const hs *s, const char *id, size_t len) {
   return best;
 }
 
+static bool runs_or_backs_off(const hs *s, int node, const char *id, size_t len) {
+  if (s->live[node][hs_id_of(id, len)]) return true;
+  const ph_row *r = ph_hub_find(s->n[node].hub, id, len);
+  return r && r->child && r->child->state == PH_CH_BACKOFF;
+}
+
 int hs_homes(hs *s, const char *id, size_t len, char kind, int max, int *out) {
   int n = 0, undrained = 0, by_choice = chosen(s, id, len);
   if (by_choice >= 0) out[n++] = by_choice;
@@ -121,7 +128,7 @@ int hs_homes(hs *s, const char *id, size_t len, char kind, int max, int *out) {
   if (max > undrained) max = undrained;
   for (int i = 0; i < s->count && n < max; i++) {
     bool is_last_resort = !hs_takes_children(s, &s->n[i]) && hs_may_run(s, &s->n[i], kind);
-    if (is_last_resort && s->live[i][hs_id_of(id, len)]) out[n++] = i;
+    if (is_last_resort && runs_or_backs_off(s, i, id, len)) out[n++] = i;
   }
   while (n < max && (out[n] = nearest(s, point_of(s, id, len), kind, out, n)) >= 0) n++;
   return n;

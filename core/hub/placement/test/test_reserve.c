@@ -156,9 +156,63 @@ static void children_run_on_drained_nodes_only_if_they_must(void **state) {
            seed % 2 ? "consistent_hashing" : "centralized_load_balancer");
 }
 
+/* ---- Two drained nodes, and an undrained one that lacks the start function */
+
+enum { UNDRAINED, FIRST_DRAINED, KEEPER };
+
+static bool do_all_run_on_keeper(hs *s, void *arg) {
+  return hs_formed(s, arg) && hs_live_on(s, KEEPER, KIDS) == KIDS;
+}
+
+static bool is_in_backoff(hs *s, int id) {
+  const ph_child *c = hs_row(s, KEEPER, id)->child;
+  assert_non_null(c);
+  return c->state == PH_CH_BACKOFF;
+}
+
+/* Every other instance runs for a while: a child that always crashes early is passed on. */
+static void crash_until_backoff(hs *s, int id) {
+  enum { LIFETIME_MS = 2100 };
+  for (int crashes = 0; !is_in_backoff(s, id); crashes++) {
+    assert_in_range(crashes, 0, 10);
+    if (crashes % 2 == 0) hs_ms(s, LIFETIME_MS);
+    hs_kill_child(s, id, "error");
+    hs_ms(s, 10);
+  }
+}
+
+static void start_drain(hs *s, int node, history *w) {
+  *w = (history){.drain.done = on_drained};
+  assert_int_equal(ph_hub_drain(s->n[node].hub, ph_due(&s->n[node].env, DRAIN_MS), &w->drain), 0);
+}
+
+/* The hash order of some children has FIRST_DRAINED before KEEPER. */
+static void a_child_in_backoff_does_not_move_between_drained_nodes(void **state) {
+  (void)state;
+  history first, second;
+  hs *s = hs_world(1, 3);
+  s->n[UNDRAINED].lacks = HS_KIND('o');
+  start_drain(s, FIRST_DRAINED, &first);
+  assert_true(hs_until(s, has_drain_ended, &first, 3 * DRAIN_MS));
+  hs_start_all(s, UNDRAINED, 0, KIDS, "ok");
+  start_drain(s, KEEPER, &second);
+  assert_true(hs_until(s, has_drain_ended, &second, 3 * DRAIN_MS));
+  assert_int_equal(second.drain.kept, KIDS);
+
+  for (int id = 0; id < KIDS; id++) {
+    crash_until_backoff(s, id);
+    const ph_row *r = hs_row(s, KEEPER, id);
+    assert_true(ph__is_home(s->n[KEEPER].hub, r));
+    assert_int_equal(hs_home(s, r->id, r->id_len, 'o'), KEEPER); /* the simulator's model */
+  }
+  assert_true(hs_until(s, do_all_run_on_keeper, NULL, SETTLE_MS));
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(children_run_on_drained_nodes_only_if_they_must),
+      cmocka_unit_test(a_child_in_backoff_does_not_move_between_drained_nodes),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
