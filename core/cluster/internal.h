@@ -592,6 +592,8 @@ int ph__join(ph_cluster *c, const char *text, size_t n);
 void ph__target_scan(ph_cluster *c, uint64_t now);
 /* Somebody leaves who may be the way to some members: these are dialled now. */
 void ph__dial_members(ph_cluster *c);
+/* If the node is being redialled: dials it now, and then at the shortest interval again. */
+void ph__reset_backoff(ph__node *node);
 void ph__target_free(ph__target *t);
 /* Answers and frees a request, which is in no list. err 0: it has reached the node of that name. */
 void ph__request_answer(ph_cluster *c, ph__request *r, int err, const char *name, size_t n);

@@ -401,14 +401,24 @@ static void dial(ph__target *t) {
   if (requires_tls) c->t->ops->require_tls(c->t, conn);
 }
 
+/* A dial without an answer may have begun before the network healed, so a new one replaces it. */
+static void hurry(ph__target *t) {
+  if (t->link && t->link->state == PH__DIALLING) ph__link_end(t->link, 0, false);
+  if (!t->link) dial_now(t);
+}
+
 void ph__dial_members(ph_cluster *c) {
   PH_EACH(ph__target, t, &c->targets, in_all) {
     if (!t->node || !t->node->in_view || t->node->link || t->node->leaver) continue;
-    /* an attempt that waits for an answer since before the network was whole again */
-    if (t->link && t->link->state == PH__DIALLING) ph__link_end(t->link, 0, false);
-    if (!t->link) t->due = c->seen;
-    ph__want(c, t->due);
+    hurry(t);
   }
+}
+
+void ph__reset_backoff(ph__node *node) {
+  ph__target *t = node->target;
+  if (!t || node->link || node->leaver) return;
+  t->delay = PH__REDIAL_MIN;
+  hurry(t);
 }
 
 static void expire_requests(ph__target *t, uint64_t now) {

@@ -10,6 +10,10 @@
  * A node that refuses this one has ended, or only this one cannot reach it. So all others are
  * probed: those that do not answer may not know that it has ended, and lead to it no more.
  *
+ * A node that returns to the view through a relay is dialled at once, whatever the back-off. The
+ * partition has probably healed, and until the direct link is made, the crash of that one relay
+ * would split the cluster again. A node that is lost with its relay is dialled at once too.
+ *
  * A member is down when it leaves the view. This process was stopped: nobody is, before all have
  * answered, refused or timed out (`woken`), for a view of that age tells nothing. */
 #include "cluster/internal.h"
@@ -117,6 +121,9 @@ static void look(ph__node *node, bool hold) {
     ph__lost_from_view(node);
     if (node->refused) ph__state_forget(node); /* who did not answer may still say to link it */
   }
+  bool has_returned = !was && node->in_view;
+  bool has_lost_relay = was && !node->in_view && node->apart_due == PH_NEVER;
+  if (has_returned || has_lost_relay) ph__reset_backoff(node);
   if (node->in_view) {
     c->members++;
     if (node->number) c->digest ^= ph_hash64(node->key ^ ph_hash64(node->number));

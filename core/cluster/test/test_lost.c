@@ -354,6 +354,57 @@ static void a_name_is_not_answered_by_the_next_node_at_its_address(void **state)
   sim_end(&s);
 }
 
+/* Long enough for the longest pause between dials. The seed decides where in that pause, or in a
+ * dial, the network heals. */
+static void back_off(sim *s, uint64_t seed) {
+  sim_ms(s, 200000 + 700 * seed);
+}
+
+static bool zero_sees_one(sim *s) {
+  return sim_peer_of(s, 0, sim_name(1)) != NULL;
+}
+
+/* A newcomer reunites the nodes. They must not depend on it until their next regular dials. */
+static void a_node_that_returns_through_a_relay_is_dialled_at_once(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 20; seed++) {
+    sim s;
+    sim_world(&s, seed, 2);
+    sim_cut(&s, 0, 1, true);
+    back_off(&s, seed);
+    sim_cut(&s, 0, 1, false);
+    int relay = sim_add(&s);
+    sim_join(&s, relay, 0);
+    sim_join(&s, relay, 1);
+    assert_true(sim_until(&s, zero_sees_one, 30000));
+    sim_ms(&s, PH__REDIAL_MIN);
+    assert_non_null(sim_node_at(&s, 0, 1)->link);
+    sim_crash(&s, relay);
+    sim_ms(&s, 20000);
+    assert_int_equal(sim_told(&s, 0, PH_EV_NODE_DOWN, "n1@sim"), 1); /* in the partition */
+    assert_int_equal(sim_told(&s, 1, PH_EV_NODE_DOWN, "n0@sim"), 1);
+    sim_end(&s);
+  }
+}
+
+/* The direct path works again, which neither end has noticed when their relay crashes. */
+static void a_node_that_is_lost_with_its_relay_is_dialled_at_once(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 20; seed++) {
+    sim s;
+    sim_world(&s, seed, 3);
+    sim_cut(&s, 0, 1, true);
+    back_off(&s, seed);
+    sim_cut(&s, 0, 1, false);
+    sim_crash(&s, 2);
+    sim_ms(&s, PH__REDIAL_MIN);
+    assert_non_null(sim_node_at(&s, 0, 1)->link);
+    assert_true(sim_until(&s, sim_mesh, 30000));
+    sim_talk(&s);
+    sim_end(&s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(newcomers_are_told),
@@ -367,6 +418,8 @@ int main(void) {
       cmocka_unit_test(names_that_come_and_go_leave_nothing),
       cmocka_unit_test(told_without_memory),
       cmocka_unit_test(a_name_is_not_answered_by_the_next_node_at_its_address),
+      cmocka_unit_test(a_node_that_returns_through_a_relay_is_dialled_at_once),
+      cmocka_unit_test(a_node_that_is_lost_with_its_relay_is_dialled_at_once),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
