@@ -5,7 +5,8 @@
  * has what was read ahead. With luasocket's, data goes straight to the descriptor and back, since
  * its own buffer reads a line in one go, however long that is.
  *
- * After each piece others have their turn. */
+ * After each piece others have their turn. They may use the same socket: sends stay whole by
+ * send_queue.h, and receives by `stream.reader`. */
 #include <errno.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -14,13 +15,21 @@
 #include <unistd.h>
 
 #include "io/io.h"
+#include "io/send_queue.h"
 
 enum { PIECE = 64 * 1024 };
 
 /* Where the stack of receive and send has what they need when they go on:
  *   socket, pattern, prefix, FOUND, TOTAL
- *   socket, data, NEXT, LAST, TOTAL */
-enum { FOUND = 4, NEXT = 3, LAST = 4, TOTAL = 5 };
+ *   socket, data, nil, nil, TOTAL, OWN_SEND */
+enum { FOUND = 4, TOTAL = 5, OWN_SEND = 6 };
+
+/* At FOUND, as a to-be-closed slot: the unfinished result of a receive. */
+typedef struct partial {
+  ph_buf bytes;
+  struct stream *stream; /* whose `reader` this is, or NULL */
+  ph_pid pid;            /* of the receive, while it is the reader */
+} partial;
 
 typedef struct stream {
   lph_watch watch;
@@ -30,6 +39,12 @@ typedef struct stream {
   bool wants; /* when the time is over it says what luasec does: "wantread", "wantwrite" */
   ph_buf ahead;
   uint64_t received, sent; /* bytes, unless it is secured */
+  ph_list sends;           /* lph_queued_send.link */
+  /* The receive that has paused with a part of its result, or NULL. The next bytes belong to it, so
+   * receives of other processes wait. Those of its own process do not: the reader may be a
+   * coroutine that only that process can resume. */
+  partial *reader;
+  ph_list receivers; /* ph_waiter.blocked: they wait for the reader */
 } stream;
 
 static const char stream_name[] = "phub.stream", found_name[] = "phub.found";
@@ -110,13 +125,30 @@ static lua_KFunction then(lua_State *L, const lph_ctx *ctx, lua_KFunction more) 
   return lph_waits_as(L, ctx) == ctx->main ? woken : more;
 }
 
-/* 0, or why there is no use in another try */
+/* 0, or why there is no use in another try. `ref`, unless NULL, gets the ref of the wait. */
 static int wait(lua_State *L, lph_ctx *ctx, stream *s, uint32_t event, uint64_t due,
-                lua_KFunction more) {
+                lua_KFunction more, ph_ref *ref) {
   lph_task *t = lph_wait_begin(L, ctx);
   int rc = lph_watch_wait(ctx, t, &s->watch, event, due);
   if (rc == PH_ENOMEM) lph_raise(L, rc, NULL);
-  return rc < 0 ? rc : lph_wait(L, t, then(L, ctx, more));
+  if (rc < 0) return rc;
+  if (ref) *ref = t->w.obj.ref;
+  return lph_wait(L, t, then(L, ctx, more));
+}
+
+static int wait_for_reader(lua_State *L, lph_ctx *ctx, stream *s, uint64_t due,
+                           lua_KFunction more) {
+  lph_task *t = lph_wait_begin(L, ctx);
+  int rc = ph_wait(lph_waiter(t), due);
+  if (rc < 0) lph_raise(L, rc, NULL);
+  ph_list_push(&s->receivers, &t->w.blocked);
+  return lph_wait(L, t, then(L, ctx, more));
+}
+
+static void release_reader(stream *s) {
+  if (s->reader) s->reader->stream = NULL;
+  s->reader = NULL;
+  for (ph_waiter *w; (w = PH_POP(ph_waiter, &s->receivers, blocked));) ph_wake(w, 0, NULL);
 }
 
 static void give_way(lua_State *L, lph_ctx *ctx, lua_KFunction more) {
@@ -142,8 +174,10 @@ static pattern asked_for(lua_State *L, size_t *bytes) {
   return p[1] == 'l' ? LINE : ALL;
 }
 
-static int found_gc(lua_State *L) {
-  ph_buf_deinit(lua_touserdata(L, 1));
+static int found_close(lua_State *L) {
+  partial *result = lua_touserdata(L, 1);
+  if (result->stream) release_reader(result->stream);
+  ph_buf_deinit(&result->bytes);
   return 0;
 }
 
@@ -154,7 +188,8 @@ static void append(lua_State *L, ph_buf *to, const char *p, size_t n) {
 /* What the call has found so far, behind the prefix and room for the head of a string; NULL:
  * nothing. */
 static ph_buf *found(lua_State *L) {
-  return lua_touserdata(L, FOUND);
+  partial *result = lua_touserdata(L, FOUND);
+  return result ? &result->bytes : NULL;
 }
 
 static size_t found_size(lua_State *L) {
@@ -164,10 +199,13 @@ static size_t found_size(lua_State *L) {
 static ph_buf *find(lua_State *L, const lph_ctx *ctx, const char *p, size_t n) {
   ph_buf *all = found(L);
   if (!all) {
-    all = lua_newuserdatauv(L, sizeof *all, 0);
+    partial *result = lua_newuserdatauv(L, sizeof *result, 0);
+    *result = (partial){0};
+    all = &result->bytes;
     ph_buf_init(all, ctx->env);
     luaL_setmetatable(L, found_name);
     lua_replace(L, FOUND);
+    lua_toclose(L, FOUND);
     size_t size;
     const char head[LPH_STRING_HEAD] = {0}, *prefix = luaL_optlstring(L, 3, "", &size);
     append(L, all, head, sizeof head);
@@ -292,6 +330,21 @@ static bool take_read(lua_State *L, const lph_ctx *ctx, stream *s, outcome o) {
   return done;
 }
 
+/* Before a receive pauses. One that has taken nothing keeps nobody waiting. */
+static void become_reader(lua_State *L, const lph_ctx *ctx, stream *s) {
+  partial *result = lua_touserdata(L, FOUND);
+  bool has_taken_bytes = found_size(L) > lua_rawlen(L, 3);
+  if (s->reader || !has_taken_bytes || result->stream) return;
+  result->stream = s;
+  result->pid = ctx->cur->self;
+  s->reader = result;
+}
+
+static bool has_other_reader(lua_State *L, const lph_ctx *ctx, const stream *s) {
+  if (!s->reader || s->reader == lua_touserdata(L, FOUND)) return false;
+  return s->reader->pid != ctx->cur->self;
+}
+
 static int receive_woken(lua_State *L, int status, lua_KContext k);
 static int receive_again(lua_State *L, int status, lua_KContext k);
 
@@ -303,7 +356,8 @@ static int receive(lua_State *L, int err) {
     char piece[PIECE];
     stream *s = stream_of(L);
     lua_settop(L, TOTAL);
-    if (take_ahead(L, ctx, s)) return 1;
+    bool is_blocked = has_other_reader(L, ctx, s);
+    if (!is_blocked && take_ahead(L, ctx, s)) return 1;
     if (err == PH_EINVAL) return not_found(L, "closed");
     uint64_t due = err ? 0 : may_wait(L, ctx);
     if (!due && !turned) {
@@ -311,18 +365,27 @@ static int receive(lua_State *L, int err) {
       lph_main_turn(ctx, L);
       continue;
     }
+    if (is_blocked && due) {
+      err = wait_for_reader(L, ctx, s, due, receive_woken);
+      continue;
+    }
     outcome o = {.event = EPOLLIN};
-    bool nothing = s->watch.drained && !s->watch.more && s->watch.asked & EPOLLIN;
-    if (!due || !nothing) o = s->secured ? read_secured(L, s) : read_plain(s, piece);
-    if (o.event == EPOLLIN) s->watch.drained = true;
+    if (is_blocked) {
+      o.err = s->secured ? "wantread" : "timeout";
+    } else {
+      bool nothing = s->watch.drained && !s->watch.more && s->watch.asked & EPOLLIN;
+      if (!due || !nothing) o = s->secured ? read_secured(L, s) : read_plain(s, piece);
+      if (o.event == EPOLLIN) s->watch.drained = true;
+    }
     if (take_read(L, ctx, s, o)) return 1;
     if (o.err && !o.event) return over(L, o);
     if (!o.n && !due) return not_found(L, err && !s->wants ? "timeout" : o.err);
     err = 0;
+    become_reader(L, ctx, s);
     if (o.n)
       give_way(L, ctx, receive_again);
     else
-      err = wait(L, ctx, s, o.event, due, receive_woken);
+      err = wait(L, ctx, s, o.event, due, receive_woken, NULL);
   }
 }
 
@@ -366,18 +429,36 @@ static outcome write_plain(stream *s, const char *p, size_t n) {
   return (outcome){.n = (size_t)sent};
 }
 
-static outcome write_secured(lua_State *L, stream *s, lua_Integer next, size_t n) {
+static outcome write_secured(lua_State *L, stream *s, int data, lua_Integer next, size_t n) {
   if (s->write_over) return (outcome){.err = "closed"};
   lua_getfield(L, 1, "raw");
   lua_getfield(L, -1, "send");
   lua_insert(L, -2);
-  lua_pushvalue(L, 2);
+  lua_pushvalue(L, data);
   lua_pushinteger(L, next);
   lua_pushinteger(L, next + (lua_Integer)n - 1);
   lua_call(L, 4, 3);
   outcome o = secured(L, EPOLLOUT);
   o.n = (size_t)(lua_tointeger(L, o.err ? -1 : -3) - next + 1);
   s->write_over = o.err && !o.event;
+  return o;
+}
+
+/* `data` is the stack index of the string. */
+static outcome write_piece(lua_State *L, stream *s, int data, lua_Integer next, lua_Integer last) {
+  size_t n = last - next < PIECE ? (size_t)(last - next + 1) : PIECE;
+  if (s->secured) return write_secured(L, s, data, next, n);
+  return write_plain(s, lua_tostring(L, data) + next - 1, n);
+}
+
+/* Writes a piece of the first send in the queue, which may be that of another caller. */
+static outcome write_first(lua_State *L, stream *s) {
+  lph_queued_send *first = lph_send_push_first(L, OWN_SEND);
+  int data = lua_gettop(L);
+  outcome o = write_piece(L, s, data, first->next, first->last);
+  /* OpenSSL keeps a record that it could not write, and must be given the same bytes again. */
+  if (o.n || s->secured) first->must_finish = true;
+  lph_send_advance(L, data - 1, o.n);
   return o;
 }
 
@@ -393,32 +474,34 @@ static int sent(lua_State *L, const char *err, lua_Integer last) {
 static int send_woken(lua_State *L, int status, lua_KContext k);
 static int send_again(lua_State *L, int status, lua_KContext k);
 
+/* The caller learns how far its send has come, so the rest is the caller's again. */
+static int give_up(lua_State *L, lph_queued_send *own, const char *err) {
+  own->must_finish = false;
+  return sent(L, err, own->next - 1);
+}
+
 static int send_rest(lua_State *L, int err) {
   lph_ctx *ctx = lph_get(L);
-  const char *data = lua_tostring(L, 2);
-  lua_Integer next = lua_tointeger(L, NEXT), last = lua_tointeger(L, LAST);
-  while (next <= last) {
-    if (err == PH_EINVAL) return sent(L, "closed", next - 1);
+  lph_queued_send *own = lua_touserdata(L, OWN_SEND);
+  while (own->next <= own->last) {
+    if (err == PH_EINVAL) return give_up(L, own, "closed");
     stream *s = stream_of(L);
-    size_t n = last - next < PIECE ? (size_t)(last - next + 1) : PIECE;
-    outcome o = s->secured ? write_secured(L, s, next, n) : write_plain(s, data + next - 1, n);
-    next += (lua_Integer)o.n;
-    if (next > last) break;
-    if (o.err && !o.event) return sent(L, o.err, next - 1);
-    lua_settop(L, TOTAL);
-    lua_pushinteger(L, next);
-    lua_replace(L, NEXT);
+    outcome o = write_first(L, s);
+    if (own->next > own->last) break;
+    if (o.err && !o.event) return give_up(L, own, o.err);
+    lua_settop(L, OWN_SEND);
     uint64_t due = o.n || err ? 0 : may_wait(L, ctx);
     if (o.n) {
       give_way(L, ctx, send_again);
       err = 0;
     } else if (due) {
-      err = wait(L, ctx, s, o.event, due, send_woken);
+      err = wait(L, ctx, s, o.event, due, send_woken, &own->wait);
     } else {
-      return sent(L, err && !s->wants ? "timeout" : o.err, next - 1);
+      bool has_waited = err || own->wait;
+      return give_up(L, own, has_waited && !s->wants ? "timeout" : o.err);
     }
   }
-  return sent(L, NULL, last);
+  return sent(L, NULL, own->last);
 }
 
 static int send_woken(lua_State *L, int status, lua_KContext k) {
@@ -446,10 +529,22 @@ static int socket_send(lua_State *L) {
   if (first < 1) first = 1;
   if (last > n) last = n;
   if (first > last) return sent(L, NULL, first - 1);
+  stream *s = stream_of(L);
+  outcome o = {0};
+  bool may_skip_queue = ph_list_empty(&s->sends) && last - first < PIECE;
+  if (may_skip_queue) {
+    o = write_piece(L, s, 2, first, last);
+    first += (lua_Integer)o.n;
+    if (first > last) return sent(L, NULL, last);
+    if (o.err && !o.event) return sent(L, o.err, first - 1);
+  }
   lua_settop(L, 2);
-  lua_pushinteger(L, first);
-  lua_pushinteger(L, last);
   lua_settop(L, TOTAL);
+  lua_getfield(L, 1, "stream");
+  lph_queued_send *own = lph_send_enqueue(L, &s->sends, 2);
+  own->next = first;
+  own->last = last;
+  own->must_finish = o.n > 0;
   return send_rest(L, 0);
 }
 
@@ -459,6 +554,7 @@ static int socket_send(lua_State *L) {
 static int stream_gc(lua_State *L) {
   stream *s = lua_touserdata(L, 1);
   lph_watch_end(lph_of(L), &s->watch);
+  release_reader(s);
   ph_buf_deinit(&s->ahead);
   return 0;
 }
@@ -470,12 +566,14 @@ static int core_stream(lua_State *L) {
   lua_Integer fd = luaL_checkinteger(L, 1);
   size_t size;
   const char *ahead = luaL_checklstring(L, 4, &size);
-  stream *s = lua_newuserdatauv(L, sizeof *s, 0);
+  stream *s = lua_newuserdatauv(L, sizeof *s, 1); /* the user value is for `sends` */
   struct stat st;
   bool is_port = fstat((int)fd, &st) == 0 && !S_ISSOCK(st.st_mode);
   *s = (stream){.watch.fd = (int)fd, .secured = lua_toboolean(L, 2), .is_port = is_port};
   s->wants = lua_toboolean(L, 3);
   ph_buf_init(&s->ahead, ctx->env);
+  ph_list_init(&s->sends);
+  ph_list_init(&s->receivers);
   luaL_setmetatable(L, stream_name);
   append(L, &s->ahead, ahead, size);
   return 1;
@@ -498,6 +596,7 @@ static int core_stream_end(lua_State *L) {
   stream *s = stream_of(L);
   lph_watch_end(lph_get(L), &s->watch);
   s->read_over = s->write_over = true;
+  release_reader(s);
   return 0;
 }
 
@@ -506,15 +605,19 @@ static const luaL_Reg functions[] = {
     {"stream_end", core_stream_end}, {"receive_stream", socket_receive},
     {"send_stream", socket_send},    {NULL, NULL}};
 
-static void class_with_gc(lua_State *L, const char *name, lua_CFunction gc) {
+static const luaL_Reg stream_methods[] = {{"__gc", stream_gc}, {NULL, NULL}};
+static const luaL_Reg found_methods[] = {
+    {"__gc", found_close}, {"__close", found_close}, {NULL, NULL}};
+
+static void new_class(lua_State *L, const char *name, const luaL_Reg *methods) {
   luaL_newmetatable(L, name);
-  lua_pushcfunction(L, gc);
-  lua_setfield(L, -2, "__gc");
+  luaL_setfuncs(L, methods, 0);
   lua_pop(L, 1);
 }
 
 void lph_open_stream(lph_ctx *ctx, lua_State *L) {
-  class_with_gc(L, stream_name, stream_gc);
-  class_with_gc(L, found_name, found_gc);
+  new_class(L, stream_name, stream_methods);
+  new_class(L, found_name, found_methods);
+  lph_open_send_queue(L);
   lph_setfuncs(ctx, L, functions);
 }
