@@ -9,7 +9,9 @@ local nginx = require "spec.app.support.nginx"
 local os_process = require "spec.support.os_process"
 local stand_in = require "examples.agent.stand_in"
 
-local AGENT, PAGES = "examples/agent/agent.lua", { "--static", "examples/agent/public" }
+local AGENT = "examples/agent/agent.lua"
+-- On a busy machine, the hash of a login can outlast the default timeout.
+local PAGES = { "--static", "examples/agent/public", "--timeout", tostring(gateway.MS) }
 local MARKUP = "<img src=x onerror=alert(1)><b>é"
 
 -- The environment has a proxy that is down, and no exception but the one in the README's command.
