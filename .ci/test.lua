@@ -53,6 +53,7 @@ end
 local JOBS = math.tointeger(tonumber(os.getenv("JOBS")))
   or tonumber(capture("nproc")) * (VALGRIND and 2 or 5) // 2
 local WRAPPER = capture("pwd") .. "/.ci/valgrind"
+local TSAN_SUPPRESSIONS = capture("pwd") .. "/.ci/tsan.supp"
 
 -- Environment of a program under test, as `env` arguments.
 local function environment(logdir, source, is_spec, mark)
@@ -82,7 +83,7 @@ local function environment(logdir, source, is_spec, mark)
     add("ASAN_OPTIONS", options .. ":detect_leaks=" .. (is_spec and "0:quarantine_size_mb=4" or "1"))
     add("UBSAN_OPTIONS", options .. ":print_stacktrace=1")
     -- GCC 12's TSan takes the preceding heap block for a header, if thread-local data begins at byte 16 of a page.
-    add("TSAN_OPTIONS", options .. ":intercept_tls_get_addr=0")
+    add("TSAN_OPTIONS", options .. (':intercept_tls_get_addr=0:suppressions="%s"'):format(TSAN_SUPPRESSIONS))
     if is_spec then
       local library = SAN == "thread" and "tsan" or "asan"
       local name = "lib" .. library .. ".so"
