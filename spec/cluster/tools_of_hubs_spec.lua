@@ -56,7 +56,8 @@ describe("without the application layer,", function()
     local address, token = serve "console":expect("^Console.-: (http://%S+)#token=(%x+)$", MS)
     local function fetch(path, options)
       local curl = "curl -s -H 'Authorization: Bearer %s' %s %s%s"
-      return json.decode((select(2, os_process.sh(curl:format(token, options, address, path), MS))))
+      local _, body = os_process.sh(curl:format(token, options, address, path), MS, { env = { LD_PRELOAD = false } })
+      return json.decode(body)
     end
     assert.same({ { id = "rooms" } }, fetch("api/pulse", "-d {}").result.hubs)
     assert.is_false(fetch("api/script", "-d {}").result)
