@@ -201,7 +201,7 @@ int ph_hub_pin(ph_hub *h, const char *id, size_t len, const char *node, size_t n
 bool ph_hub_stopping(const ph_hub *h);
 bool ph_hub_locked(const ph_hub *h);      /* this node has moves under way */
 bool ph_hub_partitioned(const ph_hub *h); /* it runs no child for lack of a quorum */
-/* Has it come to rest? Nothing starts, stops or moves here, and there is nothing left to tell the
+/* Has it come to rest? No request or move is under way here, and there is nothing left to tell the
  * others. Hubs that are connected and rest have the same `seen`: how many others, which nodes, how
  * many children, and the last change. */
 typedef struct ph_rest {
@@ -209,8 +209,8 @@ typedef struct ph_rest {
   bool observes; /* then it is not among the others of any hub */
 } ph_rest;
 bool ph_hub_rests(const ph_hub *h, ph_rest *out);
-/* True while the hub waits for leases, or a saved state is getting a new replica. Both end without
- * a request, and may do so long after the hub has come to rest. */
+/* True while the hub waits for leases, a saved state is getting a new replica, or a child starts or
+ * stops. These end without a request, and may do so long after the hub has come to rest. */
 bool ph_hub_recovers(const ph_hub *h);
 /* For children that run on when this process is stopped or busy: programs. `moved` is called with
  * the time, ns, at which they have to end unless it is called again; PH_NEVER: there is none. The

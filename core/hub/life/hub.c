@@ -395,8 +395,16 @@ bool ph_hub_rests(const ph_hub *h, ph_rest *out) {
          ph_list_empty(&h->requests.deferred);
 }
 
+/* A child that backs off does not count: it may fail, or wait for missing nodes, for ever. */
+static bool has_starting_or_stopping_child(const ph_hub *h) {
+  if (h->children.starting > 0 || !ph_list_empty(&h->children.queue)) return true;
+  PH_EACH(const ph_child, c, &h->children.all, list)
+    if (c->state == PH_CH_STOPPING) return true;
+  return false;
+}
+
 bool ph_hub_recovers(const ph_hub *h) {
-  return ph__awaits_leases(h) || ph__durable_recovers(h);
+  return ph__awaits_leases(h) || ph__durable_recovers(h) || has_starting_or_stopping_child(h);
 }
 
 const char *ph_hub_id(const ph_hub *h, size_t *len) {
