@@ -17,6 +17,7 @@ local function define_server()
   function server.start() return phub.gen_server.start_link(server) end
   function server.init()
     phub.process.trap_exit(true)
+    while server.is_held do phub.process.sleep(1) end
     server.starts = server.starts + 1
     return { items = {} }
   end
@@ -24,6 +25,7 @@ local function define_server()
     if item then state.items[item] = true end
     return state.items
   end
+  function server.handle_cast(state, item) state.items[item] = true end
   function server.prepare_handover_state(state)
     if server.on_capture then server.on_capture() end
     return state.items
@@ -87,14 +89,17 @@ local function add(item) return assert(phub.call("h", "c", item or false)) end
 -- ---- In the test
 
 -- Node 1 has the active instance, and node 2 the standby. The strategy prefers node 3.
+-- Node 2 joins later, because its instance would be active for a while if it ran first.
 local function new_cluster(restart)
-  local cluster = testing.cluster { nodes = 2, setup = setup }
+  local cluster = testing.cluster { nodes = 1, setup = setup }
   cluster[1]:run(function()
     local spec = { id = "c", start = { "server", "start" }, restart = restart }
     assert(phub.call("h", spec, "first"))
   end)
-  cluster:add()
-  cluster:settle()
+  for _ = 2, 3 do
+    cluster:add()
+    cluster:settle()
+  end
   return cluster
 end
 
@@ -179,5 +184,26 @@ describe("an active replica that gives way under a sticky strategy", function()
     give_way(cluster)
     assert.same({ true, true, false }, hosts(cluster))
     assert.same({ first = true }, cluster[3]:run(add))
+  end)
+end)
+
+describe("a replica that runs before the one that the strategy prefers", function()
+  it_always("serves calls until it gives way, and has restarted when the cluster has settled", function()
+    local CALLS = 200
+    local cluster <close> = testing.cluster { nodes = 2, setup = setup }
+    cluster[1]:run(function() package.loaded.server.is_held = true end)
+    cluster[2]:run(function() assert(phub.call("h", { id = "c", start = { "server", "start" } }, 1)) end)
+    assert.same({ 0, 1 }, on_all(cluster, get, "starts"))
+
+    cluster[1]:run(function()
+      for item = 2, CALLS do
+        if item == CALLS // 2 then package.loaded.server.is_held = false end
+        if item % 2 == 0 then add(item) else phub.cast("h", "c", item) end
+      end
+    end)
+    cluster:settle()
+    assert.same({ 1, 2 }, on_all(cluster, get, "starts"))
+    local items = cluster[2]:run(add)
+    for item = 1, CALLS do assert.is_true(items[item], item) end
   end)
 end)
