@@ -184,6 +184,27 @@ static int stopped_in(ph_hub *h, ph_row *row, ph_rows *in) {
   return err > 0 ? ph__stopped_add(h, row, &s) : err;
 }
 
+/* The child on this node, if its start is live and other nodes would replace it without asking a
+ * register. */
+static ph_child *replaceable_child(const ph_hub *h, ph_row *row) {
+  ph_child *c = row->child;
+  if (!c || !ph__intent_find(row, ph__child_num(c))) return NULL;
+  return ph__has_register(h, row) ? NULL : c;
+}
+
+/* Invariant: a node that may replace an instance learns that its start has ended before it learns
+ * that the instance is gone. The end and the fact have different writers, so the holder repeats the
+ * end, and ph__flush sends that ahead of its facts. Any node may start a replica, but only the
+ * arbiter replaces a single instance. */
+static int repeat_end(ph_hub *h, const ph_member *from, ph_row *row, ph_number num) {
+  if (!ph__has_replicas(h, row)) {
+    const ph_member *arbiter = ph__arbiter_of(h, row->hash);
+    if (arbiter == from || arbiter == &h->self) return 0;
+  }
+  if (row->live) ph__tell_row(h, row); /* a start that replaces this one stays ahead of the end */
+  return ph__end(h, row, num);
+}
+
 int ph__on_change(ph_hub *h, ph_member *m, ph_rows *in) {
   const char *id;
   size_t n;
@@ -194,11 +215,14 @@ int ph__on_change(ph_hub *h, ph_member *m, ph_rows *in) {
   ph_row *row = ph__row_get(h, id, n);
   if (!row) return PH_ENOMEM;
   ph__row_dirty(h, row); /* so that it is looked at, and released if nothing comes of it */
+  ph_child *held = replaceable_child(h, row);
   if (!PH_BROKEN(SWEEP_FIRST)) err = ph__row_sweep(h, row);
   while (err >= 0 && count-- > 0) err = intent_in(h, m, row, in);
   if (err >= 0 && ph_r_u32(&in->r, &count)) err = PH_EMALFORMED;
   while (err >= 0 && count-- > 0) err = ended_in(h, row, in);
   if (err >= 0) err = stopped_in(h, row, in);
+  bool has_ended = held && !ph__intent_find(row, ph__child_num(held));
+  if (err >= 0 && has_ended) err = repeat_end(h, m, row, ph__child_num(held));
   return err < 0 ? err : 0;
 }
 
