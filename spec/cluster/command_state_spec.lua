@@ -35,7 +35,7 @@ describe("the command phub state", function()
     local p = os_process.script("lua/bin/phub", { args = { "state", ... }, env = env })
     if input then p:write(input) end
     p:close_stdin()
-    assert.equal(code, p:wait().code, p.out .. p.errors)
+    assert.equal(code, p:wait(60000).code, p.out .. p.errors)
     return p.out .. p.errors
   end
   local function phub(...) return phub_with(nil, ...) end
