@@ -222,16 +222,30 @@ static bool flush_facts(ph_hub *h) { /* false: some are lost */
   return !ph__batch_send(h, &h->members.facts, NULL) && ok;
 }
 
+/* Each member has batches of its own, and the next use of one may never come. So an emptied batch
+ * keeps only small buffers, or an idle hub would hold the last burst once for every member. */
+static void release_burst(ph_batch *b) {
+  enum { KEPT_BYTES = 4096 };
+  if (b->body.cap > KEPT_BYTES) ph_buf_deinit(&b->body);
+  if (b->more.cap > KEPT_BYTES) ph_buf_deinit(&b->more);
+  if (b->specs.cap > KEPT_BYTES) ph_buf_deinit(&b->specs);
+}
+
 void ph__flush(ph_hub *h) {
   bool ok = !ph__batch_send(h, &h->members.changes, NULL);
   ok &= !ph__batch_send(h, &h->members.passes, NULL); /* before the news that these are not held */
   ok &= flush_facts(h);
   PH_EACH(ph_member, m, &h->members.all, all) {
     /* A used permit rests on the fact that its child has begun. It comes again with the links. */
-    if ((!ok || h->turns.lossy) && m->out[PH_OUT_PERMIT_BACK])
+    if ((!ok || h->turns.lossy) && m->out[PH_OUT_PERMIT_BACK]) {
       ph__batch_reset(h, m->out[PH_OUT_PERMIT_BACK]);
-    for (int i = 0; i < PH_OUT_COUNT; i++)
-      if (has_rows(m->out[i])) ok &= !ph__batch_send(h, &m->out[i], m);
+      release_burst(m->out[PH_OUT_PERMIT_BACK]);
+    }
+    for (int i = 0; i < PH_OUT_COUNT; i++) {
+      if (!has_rows(m->out[i])) continue;
+      ok &= !ph__batch_send(h, &m->out[i], m);
+      release_burst(m->out[i]);
+    }
   }
   if (!ok) ph__oom(h);
 }

@@ -24,7 +24,7 @@ static void forget_specs(ph_hub *h, ph_batch *b) {
 }
 
 void ph__batch_reset(ph_hub *h, ph_batch *b) {
-  /* Each member has batches of its own, so the memory of a burst is not kept. */
+  /* A small message after a burst releases the burst's memory. */
   bool is_oversized = b->body.cap > SMALL_BODY && ph_buf_size(&b->body) < b->body.cap / 16;
   is_oversized ? ph_buf_deinit(&b->body) : ph_buf_reset(&b->body);
   ph_buf_reset(&b->more);
