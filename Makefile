@@ -11,12 +11,12 @@
 #
 # Each target names the packages that it lacks, and installs them with apt-get when root runs it (.ci/deps).
 #
-# Flavours: SAN=address (ASan and UBSan) or SAN=thread, CC=gcc or clang; each builds in a
-# directory of its own under build/.
+# Flavours: SAN=address (ASan and UBSan) or SAN=thread; each builds in a directory of its own under build/.
 # CHECKED=1 asserts the core's invariants (core/base/invariant.h), as the sanitizers, the C tests and the simulator do.
 
-ifeq ($(origin CC),default)
-CC := $(shell for name in gcc cc clang gcc; do command -v $$name >/dev/null && break; done; echo $$name)
+# Debian 12 and 13 have no GCC 16, so .ci/deps installs clang-22 there. LuaRocks always passes a CC, which may be too old.
+ifneq ($(filter default,$(origin CC))$(BY_LUAROCKS),)
+override CC := $(shell .ci/find-cc $(if $(BY_LUAROCKS),'$(CC)') gcc gcc-16 cc clang || echo clang-22)
 endif
 SAN ?=
 PREFIX ?= /usr/local
@@ -49,7 +49,7 @@ SAN_NAME_thread := tsan
 ifndef SAN_NAME_$(SAN)
 $(error SAN is '$(SAN)': use SAN=address or SAN=thread)
 endif
-FLAVOUR := $(SAN_NAME_$(SAN))$(if $(filter clang,$(COMPILER)),-clang)$(patsubst %,-lua%,$(filter-out 5.4,$(LUA_VERSION)))
+FLAVOUR := $(SAN_NAME_$(SAN))$(patsubst %,-lua%,$(filter-out 5.4,$(LUA_VERSION)))
 B := build/$(FLAVOUR)
 
 SAN_FLAGS_ := -O2
@@ -103,18 +103,18 @@ endif
 
 # The reports of sanitizers need lines and no variables, which compiles faster.
 CFLAGS ?= $(if $(SAN),-g1,-g)
-# Warnings are errors with the compilers of Debian 12; another one may warn of more, and builds all the same.
+# Warnings are errors with the compilers that CI uses; a later one may warn of more, and builds all the same.
 COMPILER_VERSION := $(COMPILER)$(shell $(CC) -dumpversion 2>/dev/null | cut -d. -f1)
-WERROR ?= $(if $(filter gcc12 clang14,$(COMPILER_VERSION)),-Werror)
+WERROR ?= $(if $(filter gcc16 clang22,$(COMPILER_VERSION)),-Werror)
 # gcc warns of what it does not know once sanitizers have changed the code.
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
   $(if $(SAN),$(if $(filter gcc,$(COMPILER)),-Wno-format-truncation -Wno-maybe-uninitialized)) $(WERROR)
-BASE_CFLAGS := -std=c11 -D_GNU_SOURCE -fPIC -fno-plt -fvisibility=hidden -pthread $(WARN) \
+BASE_CFLAGS := -std=c23 -D_GNU_SOURCE -fPIC -fno-plt -fvisibility=hidden -pthread $(WARN) \
   $(SAN_FLAGS_$(SAN)) $(if $(CHECKED),-DPH_CHECKED=1) -Icore$(if $(INCLUDES), $(INCLUDES))
 LINK := $(SAN_LINK_$(SAN)) -pthread $(LDFLAGS)
-# gcc 10 and later optimise the module as a whole, which saves 5 % of a call's instructions; LTO= turns that off. The
+# The module is optimised as a whole, which saves 5 % of a call's instructions; LTO= turns that off. The
 # module then has objects of its own, so that each of the tests still links in a moment.
-LTO ?= $(if $(SAN),,$(if $(filter gcc1% gcc2%,$(COMPILER_VERSION)),-flto=auto))
+LTO ?= $(if $(SAN),,-flto=auto)
 MODULE_OBJ := $(patsubst $(B)/obj/%,$(B)/$(if $(LTO),lto,obj)/%,$(CORE_OBJ) $(BIND_OBJ))
 ALL_OBJ += $(MODULE_OBJ)
 
@@ -178,10 +178,10 @@ $(B)/lto/%.o: %.c $(B)/flags
 KEEPER_SRC := $(call find_c,lua/keeper)
 $(B)/keeper: $(KEEPER_SRC) lua/keeper/keeper.h $(B)/flags
 	@mkdir -p $(@D)
-	$(call say,CC,$@)$(CC) -std=c11 -D_GNU_SOURCE -O2 -s -pthread $(WARN) -o $@ $(KEEPER_SRC)
+	$(call say,CC,$@)$(CC) -std=c23 -D_GNU_SOURCE -O2 -s -pthread $(WARN) -o $@ $(KEEPER_SRC)
 PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
-$(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
+$(PROGRAM_OBJ): BASE_CFLAGS += --embed-dir=$(B)
 
 # The time of lua/src changes when its folder app is deleted or restored.
 ENTRY_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/core.o)
@@ -190,8 +190,6 @@ $(ENTRY_OBJ): OWN_CFLAGS = $(if $(HAS_APP),-DLPH_HAS_APP)
 
 GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/,io/new_files.o io/zones.o modules/json_read.o))
 $(GLIB_OBJ): OWN_CFLAGS = $(GLIB_CFLAGS)
-
-$(foreach d,obj lto,$(B)/$(d)/core/storage/postgres/setup.o): $(wildcard $(addprefix core/storage/postgres/,*.sql sql/*.sql))
 
 $(B)/phub/core.so: $(MODULE_OBJ)
 	@mkdir -p $(@D)

@@ -250,7 +250,7 @@ format: deps
 # it learns in build/fuzz/learnt; FUZZ=node: one of them only. fuzz-smoke: in CI.
 FUZZ ?= frame value handshake tls node
 SECONDS ?= 60
-FUZZ_FLAVOUR := B=build/fuzz CC=clang SAN=address CFLAGS='-g1 -fsanitize=fuzzer-no-link'
+FUZZ_FLAVOUR := B=build/fuzz CC=clang-22 SAN=address CFLAGS='-g1 -fsanitize=fuzzer-no-link'
 FUZZ_SRC := $(call find_c,spec/core/fuzz)
 FUZZ_HELP := $(filter-out spec/core/fuzz/fuzz_% %/record.c %/shapes.c,$(FUZZ_SRC))
 C_FILES += $(FUZZ_SRC) $(wildcard spec/core/fuzz/*.h)

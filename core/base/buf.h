@@ -5,8 +5,6 @@
 #ifndef PH_BASE_BUF_H
 #define PH_BASE_BUF_H
 
-#include <stdbool.h>
-
 #include "base/env.h"
 
 typedef struct ph_buf {

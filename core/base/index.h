@@ -8,7 +8,6 @@
 #ifndef PH_BASE_INDEX_H
 #define PH_BASE_INDEX_H
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/env.h"

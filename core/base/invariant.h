@@ -14,7 +14,7 @@
 #endif
 
 /* Writes the place and the text to stderr, and aborts. */
-_Noreturn void ph_assert_failed(const char *file, int line, const char *fmt, ...)
+[[noreturn]] void ph_assert_failed(const char *file, int line, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 #define PH_ASSERT(condition) PH_ASSERTF(condition, "%s", #condition)

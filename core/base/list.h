@@ -2,7 +2,6 @@
 #ifndef PH_BASE_LIST_H
 #define PH_BASE_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 typedef struct ph_list {

@@ -7,7 +7,6 @@
 #ifndef PH_BASE_LOG_H
 #define PH_BASE_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,8 +7,6 @@
 #ifndef PH_BASE_RANGES_H
 #define PH_BASE_RANGES_H
 
-#include <stdbool.h>
-
 #include "base/env.h"
 
 typedef struct ph_range {

@@ -1,6 +1,5 @@
 #include "base/text.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 size_t ph_utf8_length(const char *text) {

@@ -6,8 +6,6 @@
 #ifndef PH_BASE_TIMER_H
 #define PH_BASE_TIMER_H
 
-#include <stdbool.h>
-
 #include "base/env.h"
 
 typedef struct ph_timer {

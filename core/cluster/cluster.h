@@ -14,8 +14,6 @@
 #ifndef PH_CLUSTER_CLUSTER_H
 #define PH_CLUSTER_CLUSTER_H
 
-#include <stdbool.h>
-
 #include "base/list.h"
 #include "net/transport.h"
 

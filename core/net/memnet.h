@@ -16,8 +16,6 @@
 #ifndef PH_NET_MEMNET_H
 #define PH_NET_MEMNET_H
 
-#include <stdbool.h>
-
 #include "net/transport.h"
 
 typedef struct ph_memnet ph_memnet;

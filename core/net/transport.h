@@ -8,8 +8,6 @@
 #ifndef PH_NET_TRANSPORT_H
 #define PH_NET_TRANSPORT_H
 
-#include <stdbool.h>
-
 #include "base/env.h"
 
 enum { PH_BINDING = 32 };

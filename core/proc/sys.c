@@ -11,7 +11,7 @@ static int make_reasons(ph_sys *s) {
       [PH_REASON_KILLED] = "killed",           [PH_REASON_NOPROC] = "noproc",
       [PH_REASON_NOCONN] = "noconnection",     [PH_REASON_KILL] = "kill",
       [PH_REASON_UNYIELDABLE] = "unyieldable", [PH_REASON_NOMEM] = "no_memory"};
-  _Static_assert(PH_REASON_COUNT <= sizeof s->reasons / sizeof *s->reasons, "reasons");
+  static_assert(PH_REASON_COUNT <= sizeof s->reasons / sizeof *s->reasons, "reasons");
   for (int i = 0; i < PH_REASON_COUNT; i++) {
     s->reasons[i] = ph_reason_str(s, texts[i], strlen(texts[i]));
     if (!s->reasons[i]) return PH_ENOMEM;

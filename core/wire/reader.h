@@ -7,8 +7,6 @@
 #ifndef PH_WIRE_READER_H
 #define PH_WIRE_READER_H
 
-#include <stdbool.h>
-
 #include "base/env.h"
 
 enum { PH_MAX_DEPTH = 64 }; /* levels of tables a value may have */

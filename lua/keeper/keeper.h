@@ -4,7 +4,6 @@
 #define PH_KEEPER_H
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -2,7 +2,6 @@
  * what happens between its calls of begin_count() and end_count() is instrumented. */
 #include <lauxlib.h>
 #include <lualib.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <valgrind/callgrind.h>
 

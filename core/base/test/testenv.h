@@ -24,7 +24,6 @@
 #define PH_BASE_TESTENV_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -4,8 +4,6 @@
 #ifndef PH_HUB_RING_H
 #define PH_HUB_RING_H
 
-#include <stdbool.h>
-
 #include "base/env.h"
 #include "base/list.h"
 

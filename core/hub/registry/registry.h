@@ -217,9 +217,9 @@ typedef struct ph_spot {
   uint32_t place : 7; /* in its pool */
   char id[];          /* and a NUL */
 } ph_spot;
-_Static_assert(PH_MAX_ID < 1 << 11 && PH_FACT_ARRIVING < 1 << 3 && PH_POOL_ITEMS <= 1 << 7,
-               "ph_spot's bits");
-_Static_assert(offsetof(ph_spot, id) + 13 == PH_SPOT_LEAST, "an id of 12 bytes fits");
+static_assert(PH_MAX_ID < 1 << 11 && PH_FACT_ARRIVING < 1 << 3 && PH_POOL_ITEMS <= 1 << 7,
+              "ph_spot's bits");
+static_assert(offsetof(ph_spot, id) + 13 == PH_SPOT_LEAST, "an id of 12 bytes fits");
 
 /* What the holder of a child has told this node as it joined: see children/testimony.c. */
 typedef enum ph_testimony {

@@ -1,7 +1,7 @@
 /* The registry in parts, for those outside. */
 #include "hub/internal.h"
 
-_Static_assert((int)PH_HUB_PARTS == (int)PH_BUCKETS, "a part is a bucket");
+static_assert((int)PH_HUB_PARTS == (int)PH_BUCKETS, "a part is a bucket");
 
 size_t ph_hub_rows(const ph_hub *h) {
   return ph_index_count(&h->registry.rows);

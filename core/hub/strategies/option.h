@@ -9,7 +9,6 @@
 #ifndef PH_HUB_OPTION_H
 #define PH_HUB_OPTION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -38,7 +38,7 @@ void ph__exchange_end(ph_hub *h, ph_member *m) {
 }
 
 void ph_hub_sync_digest(const ph_hub *h, uint8_t out[PH_SYNC_DIGEST]) {
-  _Static_assert(PH_SYNC_DIGEST == PH_BUCKETS * 8, "8 bytes a bucket");
+  static_assert(PH_SYNC_DIGEST == PH_BUCKETS * 8, "8 bytes a bucket");
   for (size_t i = 0; i < PH_SYNC_DIGEST; i++)
     out[i] = (uint8_t)(h->registry.digest[i / 8] >> (8 * (i % 8)));
 }

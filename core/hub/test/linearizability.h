@@ -14,7 +14,6 @@
 #ifndef PH_HUB_TEST_LINEARIZABILITY_H
 #define PH_HUB_TEST_LINEARIZABILITY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 #define PH_NET_TCP_LOOP_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "base/stdio.h"
 #include "net/transport.h"

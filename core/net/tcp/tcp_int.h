@@ -175,9 +175,9 @@ uint64_t ph__preempt_tick(ph_loop *l, uint64_t now);
  * variables: in glibc those of the static block are there from its start. musl makes all of them at
  * once, and does not load a library that asks for the static block. */
 #ifdef __GLIBC__
-#define PH__IN_THREAD _Thread_local __attribute__((tls_model("initial-exec")))
+#define PH__IN_THREAD thread_local __attribute__((tls_model("initial-exec")))
 #else
-#define PH__IN_THREAD _Thread_local
+#define PH__IN_THREAD thread_local
 #endif
 
 /* Makes this the handler of SIGURG, unless it is already. Any thread. */

@@ -23,8 +23,6 @@
 #ifndef PH_NET_TLS_TLS_H
 #define PH_NET_TLS_TLS_H
 
-#include <stdbool.h>
-
 #include "net/transport.h"
 
 typedef struct ph_tls_config {

@@ -4,7 +4,6 @@
 #define LPH_FILES_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -1,7 +1,6 @@
 #include "storage/sqlite/log_buffer.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "storage/sqlite/scrub.h"

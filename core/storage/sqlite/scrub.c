@@ -1,7 +1,6 @@
 #include "storage/sqlite/scrub.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -80,7 +80,7 @@ static int on_message(void *ctx, int kind, const uint8_t *p, size_t n, size_t wi
 }
 
 static void fill_stream(void) {
-  for (int i = 0; w.count + 2 < MESSAGES; i++) {
+  while (w.count + 2 < MESSAGES) {
     size_t n = te_below(&w.t, 3) ? te_below(&w.t, 100) : te_below(&w.t, 60000);
     switch (te_below(&w.t, 3)) {
     case 0:

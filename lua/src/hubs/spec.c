@@ -388,7 +388,7 @@ int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph
 /* ---- Back to Lua ---------------------------------------------------------------------------- */
 
 enum { KEPT_MODULE = F_COUNT, KEPT_FUNCTION }; /* of the last spec: most have the same */
-_Static_assert(KEPT_FUNCTION + 1 == LPH_SPEC_KEYS, "see hubs.h");
+static_assert(KEPT_FUNCTION + 1 == LPH_SPEC_KEYS, "see hubs.h");
 
 void lph_spec_push_keys(lua_State *L) {
   luaL_checkstack(L, LPH_SPEC_KEYS, "child spec");

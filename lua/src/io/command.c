@@ -5,7 +5,6 @@
 #include <lauxlib.h>
 #include <lualib.h>
 #include <spawn.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -19,7 +18,7 @@ extern int close_from(posix_spawn_file_actions_t *files,
                       int from) __asm__("posix_spawn_file_actions_addclosefrom_np")
     __attribute__((weak));
 
-static _Thread_local const sigset_t *blocked; /* NULL: another thread */
+static thread_local const sigset_t *blocked; /* NULL: another thread */
 
 void lph_command_forked(void) {
   if (blocked) pthread_sigmask(SIG_SETMASK, blocked, NULL);

@@ -86,7 +86,7 @@ static int watch(lua_State *L) {
 /* file_notes_written(set) adds each file that this process has changed in a watched directory, as
  * the directory's handle followed by the name */
 static int written(lua_State *L) {
-  _Alignas(struct file_handle) char buffer[8192];
+  alignas(struct file_handle) char buffer[8192];
   struct fanotify_event_metadata event; /* copied, since events are aligned to only 4 bytes */
   ssize_t n;
   luaL_checktype(L, 1, LUA_TTABLE);

@@ -24,16 +24,9 @@
 #include "io/io.h"
 #include "net/tcp/loop.h"
 
-#ifdef LPH_KEEPER
-#define KEEPER ".incbin \"" LPH_KEEPER "\"\n"
-#else /* a tool only checks this file */
-#define KEEPER ""
-#endif
-__asm__(".section .rodata\n"
-        ".globl lph_keeper, lph_keeper_end\n" /* with -flto their users may be in another file */
-        ".hidden lph_keeper, lph_keeper_end\n"
-        "lph_keeper: " KEEPER "lph_keeper_end: .previous\n");
-__attribute__((visibility("hidden"))) extern const char lph_keeper[], lph_keeper_end[];
+static const unsigned char keeper_image[] = {
+#embed "keeper"
+};
 
 extern char **environ;
 
@@ -77,8 +70,9 @@ static int signal_number(const char *name) {
 #endif
 
 static int write_keeper(int fd) {
-  for (const char *at = lph_keeper; at < lph_keeper_end;) {
-    ssize_t n = write(fd, at, (size_t)(lph_keeper_end - at));
+  const unsigned char *end = keeper_image + sizeof keeper_image;
+  for (const unsigned char *at = keeper_image; at < end;) {
+    ssize_t n = write(fd, at, (size_t)(end - at));
     if (n < 0) return errno;
     at += n;
   }

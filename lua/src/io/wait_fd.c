@@ -21,9 +21,9 @@
 #include "io/io.h"
 #include "net/tcp/loop.h"
 
-_Static_assert(EPOLLIN == POLLIN && EPOLLOUT == POLLOUT && EPOLLHUP == POLLHUP &&
-                   EPOLLERR == POLLERR && POLLNVAL <= UINT8_MAX,
-               "events of poll and epoll are the same");
+static_assert(EPOLLIN == POLLIN && EPOLLOUT == POLLOUT && EPOLLHUP == POLLHUP &&
+                  EPOLLERR == POLLERR && POLLNVAL <= UINT8_MAX,
+              "events of poll and epoll are the same");
 
 /* What waits for a descriptor. The number of a closed file may stand for another one later: `file`
  * counts these, and an event of an earlier one is ignored. */

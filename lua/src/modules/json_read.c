@@ -68,7 +68,7 @@ static void *allocate(void *self, size_t size) {
   } else {
     char *bytes = lua_newuserdatauv(r->L, (units + 1) * sizeof *head, 0);
     append(r->L, r->blocks);
-    head = (void *)(bytes + -(uintptr_t)bytes % _Alignof(block_head));
+    head = (void *)(bytes + -(uintptr_t)bytes % alignof(block_head));
   }
   head->size = size;
   return head + 1;

@@ -130,7 +130,7 @@ typedef struct member {
   lua_Integer integer;
 } member;
 
-_Static_assert(MAX_BYTES < UINT32_MAX / sizeof "\\u0000", "positions in the text have 32 bits");
+static_assert(MAX_BYTES < UINT32_MAX / sizeof "\\u0000", "positions in the text have 32 bits");
 
 static bool put_value(writer *w, int idx, int depth);
 

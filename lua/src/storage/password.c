@@ -1,7 +1,6 @@
 #include "storage/password.h"
 
 #include <lauxlib.h>
-#include <stdbool.h>
 
 #include "storage/postgres/libpq.h"
 

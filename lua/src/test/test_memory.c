@@ -2,9 +2,7 @@
 #include <lauxlib.h>
 #include <lualib.h>
 #include <setjmp.h>
-#include <stdalign.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

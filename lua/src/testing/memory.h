@@ -9,7 +9,6 @@
 #define LPH_TESTING_MEMORY_H
 
 #include <lua.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

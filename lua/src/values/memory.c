@@ -24,7 +24,7 @@
 enum { ALIGNMENT = 16, SHIFT = 8, LARGE = 256 * 1024 };
 
 /* What lph_push_block makes a string of: the next large block that Lua asks for is this one. */
-static _Thread_local struct {
+static thread_local struct {
   void *block;
   size_t size;
   bool taken;

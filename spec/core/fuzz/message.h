@@ -3,8 +3,6 @@
 #ifndef PH_FUZZ_MESSAGE_H
 #define PH_FUZZ_MESSAGE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "input.h"
 

@@ -4,8 +4,6 @@
 #ifndef PH_FUZZ_PEER_H
 #define PH_FUZZ_PEER_H
 
-#include <stdbool.h>
-
 #include "base/test/testenv.h"
 #include "net/transport.h"
 #include "wire/frame.h"

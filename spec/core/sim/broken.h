@@ -2,8 +2,6 @@
 #ifndef PH_SIM_BROKEN_H
 #define PH_SIM_BROKEN_H
 
-#include <stdbool.h>
-
 #include "base/test/breakage.h"
 
 typedef struct sim_breakage {

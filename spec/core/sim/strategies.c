@@ -26,7 +26,7 @@ static const struct {
               {GUIDED, ALL_ACT}, {GUIDED, ONE_ACTS}, {BALANCED, ONE}};
 enum { PLACES = sizeof places / sizeof *places };
 
-_Static_assert(SIM_COMBINATIONS == PLACES * MIGRATIONS * TOLERANCES, "sim.h has the count");
+static_assert(SIM_COMBINATIONS == PLACES * MIGRATIONS * TOLERANCES, "sim.h has the count");
 
 static void tolerance_text(const sim *s, int tolerance, char *out, size_t size) {
   int most = s->nodes / 2 + 1;

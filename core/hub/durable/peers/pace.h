@@ -7,7 +7,6 @@
 #ifndef PH_HUB_DURABLE_PACE_H
 #define PH_HUB_DURABLE_PACE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

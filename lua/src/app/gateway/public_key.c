@@ -7,7 +7,6 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/param_build.h>
-#include <stdbool.h>
 #include <string.h>
 
 static const char *const key_name = "phub.public_key";

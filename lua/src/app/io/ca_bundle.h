@@ -3,7 +3,6 @@
 #ifndef LPH_CA_BUNDLE_H
 #define LPH_CA_BUNDLE_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 typedef struct lph_ca_bundle {

@@ -5,7 +5,6 @@
 #ifndef LPH_LINK_LOCAL_H
 #define LPH_LINK_LOCAL_H
 
-#include <stdbool.h>
 #include <sys/socket.h>
 
 /* True for 169.254.0.0/16, also inside an IPv6 address, and for fe80::/10 and fd00:ec2::/64. */
