@@ -195,7 +195,7 @@ $(B)/phub/core.so: $(MODULE_OBJ)
 	@mkdir -p $(@D)
 	@test -n '$(BIND_OBJ)' || { echo 'make: no C file in lua/src: nothing to link' >&2; exit 1; }
 	$(call say,LD,$@)$(CC) -shared -Wl,-z,nodelete $(SHARED_SAN_$(COMPILER)) $(LINK) $(LTO) -o $@.new $^ \
-	  $(LIBRARY_FLAGS) $(CORE_LIBS) $(BIND_LIBS)
+	  -Wl,--as-needed $(LIBRARY_FLAGS) $(CORE_LIBS) $(BIND_LIBS)
 	@mv $@.new $@  # at once: programs that run now keep the old one
 
 # ---- running -------------------------------------------------------------------------------

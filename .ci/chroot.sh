@@ -7,14 +7,17 @@ root=$(mktemp -d "$PWD/build/debian-XXXXXX")
 trap 'wait; rm -rf --one-file-system "$root"' EXIT
 chmod 755 "$root"
 
+mirror_of() { apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Label: $1" | sed -n 1p; }
+
 # make_system CODENAME: the base system is kept in build/debian-CODENAME.tar.
 make_system() {
-  local base=build/debian-$1.tar mirror
+  local base=build/debian-$1.tar
   if [ -e "$base" ]; then
     tar -x --numeric-owner -f "$base" -C "$root"
   else
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sed -n 1p)
-    unshare --mount debootstrap --variant=minbase "$1" "$root" $mirror | tail -n 5
+    unshare --mount debootstrap --variant=minbase "$1" "$root" $(mirror_of Debian) | tail -n 5
+    # As in an installed Debian or its container image. Debian 12 has clang-22 only there.
+    echo "deb $(mirror_of Debian-Security) $1-security main" >>"$root/etc/apt/sources.list"
     tar -c --numeric-owner -f "$base.new" -C "$root" .
     mv "$base.new" "$base"
   fi

@@ -82,8 +82,7 @@ local function environment(logdir, source, is_spec, mark)
     local options = ("halt_on_error=1:log_path=\"%s/sanitizer.%s\""):format(logdir, mark)
     add("ASAN_OPTIONS", options .. ":detect_leaks=" .. (is_spec and "0:quarantine_size_mb=4" or "1"))
     add("UBSAN_OPTIONS", options .. ":print_stacktrace=1")
-    -- GCC 12's TSan takes the preceding heap block for a header, if thread-local data begins at byte 16 of a page.
-    add("TSAN_OPTIONS", options .. (':intercept_tls_get_addr=0:suppressions="%s"'):format(TSAN_SUPPRESSIONS))
+    add("TSAN_OPTIONS", options .. (':suppressions="%s"'):format(TSAN_SUPPRESSIONS))
     if is_spec then
       local library = SAN == "thread" and "tsan" or "asan"
       local name = "lib" .. library .. ".so"

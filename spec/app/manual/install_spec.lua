@@ -24,8 +24,8 @@ for word; do
 done
 kept=$KEPT/${out//\//_}
 case $out in
-  *.o) [ -e "$kept" ] || { gcc "$@" -O0 -g0 -fno-lto && cp "$out" "$kept"; } && cp "$kept" "$out" ;;
-  *) gcc "$@" ;;
+  *.o) [ -e "$kept" ] || { $REAL_CC "$@" -O0 -g0 -fno-lto && cp "$out" "$kept"; } && cp "$kept" "$out" ;;
+  *) $REAL_CC "$@" ;;
 esac
 ]]
 
@@ -125,6 +125,7 @@ describe("phub is installed", function()
     local id
     dir, id = out:match "^(%S+)\n(%d+)"
     SHELL.HOME, SHELL.XDG_RUNTIME_DIR, SHELL.TMPDIR = dir, dir, dir
+    SHELL.REAL_CC = os.getenv "CC" or "gcc"
     SHELL.CC, SHELL.KEPT = dir .. "/compiler", dir .. "/kept"
     local result, _, errors = os_process.sh([[
       mkdir ~/clone ~/program ~/kept ~/.luarocks &&

@@ -1,4 +1,3 @@
--- skip: address (it inspects the module that users get; with a sanitizer, the linker keeps unused libraries)
 -- extra: needs systemd
 -- The files of the Debian package agree with the code. .ci/deb builds and installs the package.
 local command = require "phub.command"
