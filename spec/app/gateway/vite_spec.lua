@@ -9,8 +9,8 @@ local nginx = require "spec.app.support.nginx"
 local os_process = require "spec.support.os_process"
 
 local GUIDE, REFERENCE = folders.read "doc/guide/live.md", folders.read "doc/api/stores.md"
-local PACKAGES = "vite@6.3.6 react@19.1.1 react-dom@19.1.1 svelte@5.38.7 svelte-check@4.3.1 typescript@5.9.2 " ..
-  "@types/react@19.1.12"
+local PACKAGES = "vite@8.4.6 react@19.3.1 react-dom@19.3.1 svelte@5.66.0 svelte-check@4.8.2 typescript@7.1.2 " ..
+  "@types/react@19.3.5 @sveltejs/ts-content-mapper@0.2.2"
 local HOOK, CLIENT = REFERENCE:match "```ts\n(.-)```.*```ts\n(.-)```"
 local PROXY, DEFAULT_URL = REFERENCE:match "```js\n(.-)```", "http://127%.0%.0%.1:8080"
 local BUILD_MS = 300000
@@ -20,7 +20,8 @@ local FILES = {
   ["tsconfig.json"] = [[{ "include": ["*.ts", "*.tsx", "*.svelte"], "compilerOptions": {
     "strict": true, "noEmit": true, "target": "es2022", "module": "esnext", "moduleResolution": "bundler",
     "jsx": "react-jsx", "types": ["vite/client"], "verbatimModuleSyntax": true, "noUnusedLocals": true,
-    "skipLibCheck": true } }]],
+    "skipLibCheck": true },
+    "contentMappers": [{ "package": "@sveltejs/ts-content-mapper", "include": ["*.svelte"] }] }]],
   ["tracker.lua"] = GUIDE:match "```lua\n(.-)```" .. folders.read "doc/api/logins.md":match "```lua\n(.-)```" .. [[
     function User:register() -- a cheap hash of "secret"
       self.hash = "$scrypt$ln=4,r=8,p=1$YSBzYWx0IGZvciB0ZXN0cw$v3UdIUorqGGnXGEcxElYh3ipAM2lbcVyOQfwYT9LaOc"
@@ -44,7 +45,7 @@ local FILES = {
       id.endsWith(".svelte") ? compile(code, { generate: options?.ssr ? "server" : "client" }).js.code : null;
     export default {
       ]] .. PROXY .. [[
-      esbuild: { jsx: "automatic" }, plugins: [{ name: "svelte", transform }], optimizeDeps: {
+      plugins: [{ name: "svelte", transform }], optimizeDeps: {
         include: ["react/jsx-dev-runtime", "svelte/internal/client", "svelte/internal/disclose-version"],
       },
     };]],
