@@ -21,3 +21,28 @@ describe("make without apt", function()
     end)
   end
 end)
+
+describe("the tests' Node.js", function()
+  -- dpkg claims to have every package, so that only Node can be missing.
+  local function check(version, groups)
+    local bin = folders.new()
+    folders.write(bin .. "/dpkg-query", '#!/bin/sh\nshift 3; printf "ii %s\\n" "$@"')
+    folders.write(bin .. "/node", "#!/bin/sh\necho " .. version)
+    folders.write(bin .. "/npm", "#!/bin/sh")
+    local script = 'chmod +x %s/*; PATH=%s:$PATH PHUB_DEPS=check .ci/deps %s 2>&1'
+    local result, out = os_process.sh(script:format(bin, bin, groups), 120000)
+    return result.code, out
+  end
+
+  it("must be 26 or later for test-all", function()
+    local code, out = check("v20.19.2", "test test-all")
+    assert.equal(2, code, out)
+    assert.matches("missing: Node.js 26.*micromamba create", out)
+    assert.equal(0, check("v26.0.0", "test test-all"))
+    assert.equal(0, check("v27.1.0", "test test-all"))
+  end)
+
+  it("is not needed by the demo and the standalone tests", function()
+    assert.equal(0, check("v18.20.4", "build run cmocka test"))
+  end)
+end)
