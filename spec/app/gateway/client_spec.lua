@@ -20,7 +20,7 @@ describe("the JavaScript client", function()
 
   it("passes the tests of stores.mjs", function()
     local node = gateway.serve("spec/app/support/notes.lua", { secret = gateway.SECRET })
-    local tests = gateway.javascript("--experimental-websocket", "--expose-gc", "spec/app/gateway/stores.mjs", node.url,
+    local tests = gateway.javascript("--expose-gc", "spec/app/gateway/stores.mjs", node.url,
       tostring(require "spec.support.seed"))
     assert.same({ code = 0 }, tests:wait(gateway.MS), tests.out .. tests.errors)
   end)

@@ -34,8 +34,7 @@ describe("HTTP/2, WebSockets and names with slashes pass", function()
 
   local function check(prefix)
     local client = gateway.own(os_process.start("node", {
-      args = { "--experimental-websocket", "spec/app/gateway/https_client.mjs",
-        "https://127.0.0.1:" .. port .. prefix },
+      args = { "spec/app/gateway/https_client.mjs", "https://127.0.0.1:" .. port .. prefix },
       env = { LD_PRELOAD = false, PHUB_GATEWAY_SECRET = gateway.SECRET,
         NODE_EXTRA_CA_CERTS = certificates.dir() .. "/ca.pem" },
     }))

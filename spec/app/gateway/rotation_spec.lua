@@ -27,7 +27,7 @@ describe("the gateway's secret and the cookie", function()
 
   it("rotate under load without a failed call, by the manual's steps", function()
     local nodes = gateway.cluster(file_with(APP), nil, nil, { "env", "PHUB_COOKIE=" .. COOKIES.old })
-    local load = gateway.javascript("--experimental-websocket", "spec/app/gateway/rotation_load.mjs", SECRETS.old,
+    local load = gateway.javascript("spec/app/gateway/rotation_load.mjs", SECRETS.old,
       nodes[1].url, nodes[2].url, nodes[3].url)
     local _, old_token = nodes[1]:get "/login"
     local outside = "old" -- what backends and the command use

@@ -38,7 +38,7 @@ return function(port, tree)
         env = { LD_PRELOAD = false, LUA_PATH = false, LUA_CPATH = false },
       }))
     else
-      process = gateway.javascript("--experimental-websocket", "spec/app/gateway/meeting_client.mjs",
+      process = gateway.javascript("spec/app/gateway/meeting_client.mjs",
         app .. "/gateway/client/client.js", kind, "http://127.0.0.1:" .. port, kind, websocket.token(kind))
     end
     clients[i] = setmetatable({ kind = kind, user = kind, process = process, makers = {} }, Client)

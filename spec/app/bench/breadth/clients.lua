@@ -65,8 +65,7 @@ local function javascript_client(n)
     local url = "http://127.0.0.1:" .. node.port
     local path = timing.write("client.mjs", (select(2, node:get "/_client.js")))
     local script = gateway.own(os_process.start("node", {
-      args = { "--no-warnings", "--experimental-websocket", "spec/app/bench/breadth/client.mjs", path, url,
-        websocket.token "ann", tostring(n) },
+      args = { "spec/app/bench/breadth/client.mjs", path, url, websocket.token "ann", tostring(n) },
     }))
     assert(script:wait(600000).code == 0, script.errors)
     for seconds, what in script.out:gmatch "(%S+) ([^\n]+)" do timing.report(what, tonumber(seconds)) end

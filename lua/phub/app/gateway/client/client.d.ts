@@ -27,7 +27,7 @@ export interface Options {
    * `view`, `list`, `find` and calls with `read` always use HTTP. Default: "http".
    */
   transport?: "http" | "socket";
-  /** The class to use instead of the global WebSocket, which Node has from version 22. That of the package ws works. */
+  /** The class to use instead of the global WebSocket. That of the package ws works. */
   WebSocket?: new (url: string) => any;
 }
 

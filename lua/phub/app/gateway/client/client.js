@@ -162,9 +162,8 @@ async function backOff(failures, signal) {
   timer.cancel();
 }
 
-async function randomKey() {
-  const builtIn = "node:crypto"; // for Node 18; in a variable, so that bundlers ignore it
-  const crypto = globalThis.crypto ?? (await import(/* webpackIgnore: true */ /* @vite-ignore */ builtIn)).webcrypto;
+// Pages on plain http have no crypto.randomUUID.
+function randomKey() {
   return Array.from(crypto.getRandomValues(new Uint32Array(4)), (word) => word.toString(36)).join("-");
 }
 
@@ -513,7 +512,7 @@ class Transport {
     const { body, needsKey, isReader, signal } = options, { keyLifetime, deadline } = this.limits(options);
     if (signal?.aborted) throw noResponse(GIVEN_UP);
     const first = await this.login.get(deadline - Date.now(), signal);
-    const key = needsKey ? (options.key ?? (await randomKey())) : undefined, mayChange = needsKey && !isReader;
+    const key = needsKey ? (options.key ?? randomKey()) : undefined, mayChange = needsKey && !isReader;
     const more = new Headers(body ? { "Content-Type": "application/json" } : {});
     if (needsKey) {
       more.set("Idempotency-Key", headerText(key));
