@@ -7,7 +7,7 @@
 #   make deb              the Debian package, in build/
 #   make doc              the manual as a searchable site, in build/doc
 #   make test             the tests for each commit; spec/tests.mk has this target, test-all and the other checks
-#   make deps             installs what all of these need, as root
+#   make deps             installs what all of these need, as root, apart from Node.js
 #
 # Each target names the packages that it lacks, and installs them with apt-get when root runs it (.ci/deps).
 #
@@ -18,6 +18,7 @@
 ifneq ($(filter default,$(origin CC))$(BY_LUAROCKS),)
 override CC := $(shell .ci/find-cc $(if $(BY_LUAROCKS),'$(CC)') gcc gcc-16 cc clang || echo clang-22)
 endif
+export CC
 SAN ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
@@ -149,7 +150,7 @@ $(B)/bin/phub: FORCE
 GOALS := $(or $(MAKECMDGOALS),all)
 needed_by = $(if $(filter $(1),$(GOALS)),$(2))
 DEPS := $(if $(filter-out clean env format,$(GOALS)),build) $(call needed_by,demo install deb,run) \
-  $(call needed_by,deb,deb) $(call needed_by,doc,run doc)
+  $(call needed_by,deb,deb) $(call needed_by,doc,run doc) $(if $(and $(SAN),$(filter clang,$(COMPILER))),fuzz)
 deps:
 	@PHUB_DEPS='$(PHUB_DEPS)' CC='$(CC)' LUA='$(LUA)' LUA_VERSION='$(LUA_VERSION)' LUA_INCDIR='$(LUA_INCDIR)' \
 	  CFLAGS='$(CFLAGS) $(INCLUDES)' $(PC_PATH) PKG_CONFIG='$(PKG_CONFIG)' PYTHON='$(PYTHON)' .ci/deps $(sort $(DEPS))

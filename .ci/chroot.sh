@@ -16,11 +16,11 @@ make_system() {
     tar -x --numeric-owner -f "$base" -C "$root"
   else
     unshare --mount debootstrap --variant=minbase "$1" "$root" $(mirror_of Debian) | tail -n 5
-    # As in an installed Debian or its container image. Debian 12 has clang-22 only there.
-    echo "deb $(mirror_of Debian-Security) $1-security main" >>"$root/etc/apt/sources.list"
     tar -c --numeric-owner -f "$base.new" -C "$root" .
     mv "$base.new" "$base"
   fi
+  # As in an installed Debian or its container image. Debian 12 has clang-22 only there.
+  echo "deb $(mirror_of Debian-Security) $1-security main" >>"$root/etc/apt/sources.list"
   cp /etc/hosts /etc/resolv.conf "$root/etc"
 }
 

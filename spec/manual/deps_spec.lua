@@ -5,7 +5,8 @@ local os_process = require "spec.support.os_process"
 
 local SCRIPT = [[
 tree=$PWD; cd %q; mkdir bin pc spec; cp -r "$tree/.ci" "$tree/Makefile" .; touch spec/tests.mk
-ln -s /usr/bin/* bin; rm -f bin/apt* bin/dpkg*
+ln -s /usr/bin/* bin; rm -f bin/apt* bin/dpkg* bin/gcc* bin/cc bin/clang*
+printf '#!/bin/sh\nPATH="%%s" exec %%s "$@"\n' "$PATH" "${CC:-gcc}" >bin/gcc; chmod +x bin/gcc
 cp /usr/lib/*/pkgconfig/*.pc /usr/share/pkgconfig/*.pc pc; rm %s
 env -i PATH="$PWD/bin" PKG_CONFIG_LIBDIR="$PWD/pc" make deps 2>&1]]
 
