@@ -239,6 +239,21 @@ void sim_left(sim *s, int i) {
     }
 }
 
+/* True if the hub has no roster, and another node holds the same start without moving or stopping
+ * it. A slow start can keep such a pair long after the heal. No tombstone is written then, because
+ * it would delete what the other instance has acknowledged (children/linger.c). */
+static bool has_unfenced_rival(const sim *s, const hs_kid *k, const sim_num *x) {
+  if (!(s->weather & SIM_OLD_MODE) || ph__roster_size(k->n->hub) > 0) return false;
+  for (int i = 0; i < s->w->count; i++) {
+    ph_hub *h = i == k->n->host ? NULL : sim_hub(s, i);
+    const ph_row *r = h ? row_of(h, k->id) : NULL;
+    const ph_child *c = r ? r->child : NULL;
+    if (!c || ph__move_of(c) || ph__own_fact(c)->state == PH_FACT_STOPPING) continue;
+    if (sim_num_of(s, &s->w->n[i], k->id, ph__child_num(c)) == x) return true;
+  }
+  return false;
+}
+
 void sim_own_end(sim *s, const hs_kid *k) {
   sim_num *x = sim_num_of(s, k->n, k->id, k->num);
   const ph_row *r = row_of(k->n->hub, k->id);
@@ -251,6 +266,7 @@ void sim_own_end(sim *s, const hs_kid *k) {
   if (!works && s->finishing != k) return;
   /* A durable child ends with its tombstone, which an instance that was replaced cannot write. */
   if (s->w->durable && !sim_calm(s)) return;
+  if (has_unfenced_rival(s, k, x)) return;
   x->must_end = true;
   x->lost = false;
   x->end_host = k->n->host;
