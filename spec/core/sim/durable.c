@@ -49,7 +49,13 @@ void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count) {
 }
 
 void sim_durable_step(sim *s) {
-  if (s->weather & SIM_DURABLE && sim_replicas_lack_nodes(s)) s->lacked_at = sim_now(s);
+  if (!(s->weather & SIM_DURABLE)) return;
+  if (sim_replicas_lack_nodes(s)) s->lacked_at = sim_now(s);
+  for (int i = 0; i < s->w->count; i++) {
+    const ph_hub *leaver = s->n[i].leave_at ? sim_hub(s, i) : NULL;
+    if (leaver && sim_replicas_can_move(leaver))
+      memset(s->n[i].stranded, 0, sizeof s->n[i].stranded);
+  }
 }
 
 void sim_durable_crash(sim *s, int node) {
@@ -72,9 +78,18 @@ void sim_durable_crash(sim *s, int node) {
   }
 }
 
-/* It may have been cut off, with nobody who could have its states. */
-void sim_durable_left(sim *s) {
-  for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE && !sim_calm(s); id++) {
+void sim_durable_leave(sim *s, int node) {
+  const ph_hub *h = sim_hub(s, node);
+  if (!(s->weather & SIM_DURABLE) || !h || sim_replicas_can_move(h)) return;
+  for (int id = 0; id < SIM_IDS; id++)
+    s->n[node].stranded[id] = sim_replica_count(s, node, id, 0, true) > 0;
+}
+
+/* It may have been cut off, with nobody who could have its states. In a calm cluster, a leave
+ * counts as a crash only if the hub has lacked its quorum or majority from beginning to end. */
+void sim_durable_left(sim *s, int node) {
+  for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE; id++) {
+    if (sim_calm(s) && !s->n[node].stranded[id]) continue;
     uint64_t most = 0, of_any_start = 0;
     for (int i = 0; i < s->w->count; i++) sim_replicas_note_dropped(s, i, id);
     for (int i = 0; i < s->w->count; i++) {

@@ -146,6 +146,8 @@ typedef struct sim_node {
   bool held;          /* its hub runs nothing before that */
   bool met;           /* all that are `met` have once been in one view */
   bool by_move[SIM_IDS + SIM_STATIC + SIM_GUESTS]; /* has the child here begun on its way here? */
+  /* It began to leave with a copy of the child, and has lacked its quorum or majority since. */
+  bool stranded[SIM_IDS];
 } sim_node;
 
 typedef struct sim_seen { /* what a process, of the incarnation `by`, has had in view */
@@ -393,7 +395,8 @@ uint64_t sim_durable_without(const sim *s, int node, int id, sim_told x);
 static inline uint64_t sim_start_bit(uint64_t counter) {
   return UINT64_C(1) << ph_hash64(counter) % 64;
 }
-void sim_durable_left(sim *s);                  /* a hub has left */
+void sim_durable_leave(sim *s, int node);       /* its hub begins to leave */
+void sim_durable_left(sim *s, int node);        /* its hub has left */
 const hs_kid *sim_kid_of(const sim *s, int id); /* any instance; NULL: none runs */
 void sim_durable_check(sim *s);                 /* at rest */
 
@@ -409,6 +412,8 @@ const ph_number *sim_replica_without_child(const sim *s, int node, int id);
 bool sim_pair_is_outside(const sim *s, const bool *nodes, int id);
 /* True if claims wait for a quorum, or for nodes that are unreachable. */
 bool sim_replicas_lack_nodes(const sim *s);
+/* True if the hub has its quorum, and reaches a majority of its roster. */
+bool sim_replicas_can_move(const ph_hub *h);
 bool sim_replicas_are_complete(const ph_hub *h); /* It waits for no other node's storage. */
 uint64_t sim_cluster_of(const ph_hub *h);        /* differs between clusters founded apart */
 uint64_t sim_replica_own_count(const ph_row *r); /* of the state that this owner has in memory */

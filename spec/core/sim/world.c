@@ -130,7 +130,7 @@ void sim_fault(sim *s) {
 /* ---- Leaving */
 
 static void leave_over(sim *s, int i) {
-  sim_durable_left(s);
+  sim_durable_left(s, i);
   sim_node *x = &s->n[i];
   *x = (sim_node){.wake = x->wake};
 }
@@ -386,6 +386,7 @@ void sim_leave(sim *s, int i, bool node) {
   te_fail_in(&s->w->n[i].mem, 0);
   s->n[i].leave_at = sim_now(s);
   s->n[i].departs = node;
+  sim_durable_leave(s, i);
   hs_leave(s->w, i);
 }
 
