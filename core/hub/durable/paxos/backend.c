@@ -139,11 +139,13 @@ static int open_handle(ph_handle *handle) {
   return 0;
 }
 
-/* The end of the start has been announced by now, so no node learns of the tombstone alone. */
+/* The end of the start has been announced by now, so no node learns of the tombstone alone.
+ * The claim is marked even if no disk of the pair has taken the tombstone. A stop succeeds once any
+ * disk has the end, and only the mark then keeps the arbiter from reviving the last value. */
 static void close_handle(ph_handle *handle) {
   ph_hub *h = handle->hub;
   ph_writer *w = handle->impl;
-  bool deleted = handle->state == PH_HANDLE_DELETED && !handle->error && ph__roster_size(h) > 0;
+  bool deleted = handle->state == PH_HANDLE_DELETED && ph__roster_size(h) > 0;
   if (w->step != PH_WRITER_DONE) ph__writer_stop(h, w);
   if (deleted && h->life.stage != PH_ENDS)
     (void)ph__writer_retire(h, w, PH_CLAIM_COMMITTED | PH_CLAIM_DELETED);

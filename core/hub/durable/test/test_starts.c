@@ -309,6 +309,41 @@ static void a_start_that_waits_for_an_undecided_one_times_out(void **state) {
   sc_free(s);
 }
 
+static void fill_disk(sc *s, int node) {
+  s->w->n[node].disk.fails = PH_EDISKFULL;
+  ph__cluster_unstored(s->w->n[node].hub); /* a write, by which the node notices */
+  hs_ms(s->w, 1000);
+}
+
+/* The pair's disks fill last, so no majority can store a claim for another pair.
+ * Only the requester's disk records the stop. */
+static void stop_with_a_full_pair(const char *strategy, const char *crashing) {
+  sc *s = sc_new(5, strategy, SC_ALWAYS);
+  sc_found(s);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 3);
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int node = 3; node >= 0; node--) fill_disk(s, node);
+  hs_stop_all(s->w, 4, s->id, 1);
+  sc_crash(s, crashing);
+  for (int node = 0; node < 4; node++) s->w->n[node].disk.fails = 0;
+  sc_restart(s, crashing);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 4, SC_PATIENCE_MS), PH_ENOCHILD);
+  assert_int_equal(s->w->starts[s->id], 1);
+  expect_a_fresh_state(s);
+  sc_free(s);
+}
+
+static void a_stop_lasts_although_no_disk_has_its_tombstone(void **state) {
+  (void)state;
+  const char *const strategies[] = {SC_THREE_OF_FIVE, SC_DEFAULT, SC_OLD_MODE};
+  for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
+    stop_with_a_full_pair(strategies[i], "01234");
+    stop_with_a_full_pair(strategies[i], "01");
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_stop_deletes_the_state),
@@ -326,6 +361,7 @@ int main(void) {
       cmocka_unit_test(a_tombstone_is_kept_until_its_start_has_ended),
       cmocka_unit_test(a_child_ends_although_an_outdated_instance_is_starting),
       cmocka_unit_test(a_start_that_waits_for_an_undecided_one_times_out),
+      cmocka_unit_test(a_stop_lasts_although_no_disk_has_its_tombstone),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
