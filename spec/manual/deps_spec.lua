@@ -1,12 +1,12 @@
 -- skip: thread valgrind (runs only make and the shell)
 -- What make asks for on a system without apt.
+local BIN_WITHOUT_APT = require "spec.support.bin_without_apt"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 local SCRIPT = [[
-tree=$PWD; cd %q; mkdir bin pc spec; cp -r "$tree/.ci" "$tree/Makefile" .; touch spec/tests.mk
-ln -s /usr/bin/* bin; rm -f bin/apt* bin/dpkg* bin/gcc* bin/cc bin/clang*
-printf '#!/bin/sh\nPATH="%%s" exec %%s "$@"\n' "$PATH" "${CC:-gcc}" >bin/gcc; chmod +x bin/gcc
+tree=$PWD; cd %q; mkdir pc spec; cp -r "$tree/.ci" "$tree/Makefile" .; touch spec/tests.mk
+%s
 cp /usr/lib/*/pkgconfig/*.pc /usr/share/pkgconfig/*.pc pc; rm %s
 env -i PATH="$PWD/bin" PKG_CONFIG_LIBDIR="$PWD/pc" make deps 2>&1]]
 
@@ -17,7 +17,7 @@ describe("make without apt", function()
     ["bin/find"] = "findutils" }
   for files, package in pairs(MISSING) do
     it("names only what is missing without " .. files, function()
-      local result, out = os_process.sh(SCRIPT:format(folders.new(), files), 120000)
+      local result, out = os_process.sh(SCRIPT:format(folders.new(), BIN_WITHOUT_APT, files), 120000)
       assert.same({ package and 2 or 0, package or nil }, { result.code, out:match "missing: ([^\n]*)" }, out)
     end)
   end

@@ -1,16 +1,15 @@
 -- skip: address valgrind (runs none of phub's code)
 -- The build on systems without apt, which have other names for Lua and another C library.
+local BIN_WITHOUT_APT = require "spec.support.bin_without_apt"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 local MS = 120000
 
 -- A system with all libraries, whose interpreter and pkg-config module are $NAME. Its `lua` is otherwise 5.1.
-local SYSTEM = [[
-  set -e
-  mkdir bin pc
-  ln -s /usr/bin/* bin
-  rm -f bin/apt* bin/dpkg* bin/lua* bin/ldconfig bin/pkgconf
+local SYSTEM = "set -e\n" .. BIN_WITHOUT_APT .. [[
+  mkdir pc
+  rm -f bin/lua* bin/ldconfig bin/pkgconf
   ln -s /usr/bin/false bin/ldconfig
   ln -s /usr/bin/lua5.1 bin/lua
   ln -sf /usr/bin/lua5.4 bin/$NAME
