@@ -146,6 +146,44 @@ describe("a start that hangs on the new node", function()
   end)
 end)
 
+describe("a drain whose child returns after a hung start", function()
+  local function drain_and_locate()
+    local result, has_timed_out = drain_patiently()
+    return { result = result, has_timed_out = has_timed_out, place = place_of_child() }
+  end
+
+  for _, durable in ipairs { false, true } do
+    local function new_cluster_that_hangs()
+      local cluster = new_cluster { durable = durable }
+      cluster[2]:run(delay_starts, math.huge)
+      return cluster
+    end
+
+    it(("waits until the child runs again: durable = %s"):format(durable), function()
+      local cluster <close> = new_cluster_that_hangs()
+      cluster[1]:run(delay_starts, 3000)
+      local seen = cluster[1]:run(drain_and_locate)
+      assert.same({ moved = 0, forced = 0, kept = 1 }, seen.result)
+      assert.equal(cluster[1].name, seen.place)
+      assert.is_false(seen.has_timed_out)
+    end)
+
+    it(("counts the child as down if that start hangs too: durable = %s"):format(durable), function()
+      local cluster <close> = new_cluster_that_hangs()
+      cluster[1]:run(delay_starts, math.huge)
+      assert.same({ moved = 0, forced = 0, kept = 0, down = 1 }, cluster[1]:run(drain, 70000))
+    end)
+
+    it(("counts the child as down if that start fails: durable = %s"):format(durable), function()
+      local cluster <close> = new_cluster_that_hangs()
+      cluster[1]:run(function() package.loaded.server.start = function() return nil, "not ready" end end)
+      local seen = cluster[1]:run(drain_and_locate)
+      assert.same({ moved = 0, forced = 0, kept = 0, down = 1 }, seen.result)
+      assert.is_false(seen.has_timed_out)
+    end)
+  end
+end)
+
 describe("a start that takes minutes", function()
   it("succeeds although it does so on all nodes", function()
     local cluster <close> = new_cluster { nodes = 3, durable = true }

@@ -79,13 +79,26 @@ static bool have_all_gone(ph_hub *h, bool is_late) {
   return true;
 }
 
+static bool runs_elsewhere(const ph_fact *own) {
+  for (const ph_fact *f = own->row->facts; f; f = f->next)
+    if (f != own && ph__has_run(f)) return true;
+  return false;
+}
+
 /* True if a move has stopped the instance here, and no other node has started the next one yet. */
 static bool is_between_nodes(const ph_fact *own) {
   const ph_child *c = own->row->child;
   if (!is_held(own) || !c || c->state != PH_CH_PARKED) return false;
-  for (const ph_fact *f = own->row->facts; f; f = f->next)
-    if (f != own && ph__has_run(f)) return false;
-  return true;
+  return !runs_elsewhere(own);
+}
+
+/* True if the child has left during the drain and is back, but has no running instance yet. */
+static bool is_down_after_return(const ph_fact *own) {
+  const ph_intent *in = own->row->live;
+  if (!in || !in->left || is_between_nodes(own)) return false;
+  bool backs_off = own->state == PH_FACT_BACKOFF && !ph__is_asleep(own);
+  bool awaits_instance = own->state == PH_FACT_STARTING || backs_off;
+  return awaits_instance && !runs_elsewhere(own);
 }
 
 static bool is_kept(const ph_fact *own) {
@@ -117,9 +130,17 @@ typedef enum whereabouts { /* of a child that has left this node during the drai
                            WHEREABOUTS
 } whereabouts;
 
+/* A child counts as RETURNED only once it runs here again, because that start may fail too. */
+static whereabouts locate_here(const ph_fact *own, const ph_fact *own_pass) {
+  if (!is_down_after_return(own)) return RETURNED;
+  if (own->state == PH_FACT_STARTING) return ON_ITS_WAY;
+  bool has_failed_here = own_pass && own_pass->serial;
+  return has_failed_here || ph__shows_ruin(own) ? DOWN : ON_ITS_WAY;
+}
+
 static whereabouts locate(ph_hub *h, const ph_drain *d, const ph_row *r) {
   const ph_fact *own = ph__fact_find(r, &h->self), *own_pass = ph__pass_find(r, &h->self);
-  if (own && is_held(own)) return RETURNED;
+  if (own && is_held(own)) return locate_here(own, own_pass);
   bool hands_over = ph__keeps_state(h) || r->live->spec->entry->implies_handover;
   bool may_lose_state = hands_over && !r->live->spec->durable;
   bool is_hopeless = own_pass && own_pass->serial && !may_lose_state;
@@ -171,7 +192,7 @@ static void count_results(ph_hub *h, ph_drain *d, const size_t departed[WHEREABO
   size_t arrived = left > failed ? left - failed : 0;
   d->forced = forced < arrived ? forced : arrived;
   d->moved = arrived - d->forced;
-  d->kept = count_own(h, is_kept);
+  d->kept = count_own(h, is_kept) - count_own(h, is_down_after_return);
   d->down = down + count_own(h, is_between_nodes);
   if (d->down)
     ph_logf(h->env, PH_LOG_WARN, "hub %s: the drain has ended, and %zu of its children run nowhere",
