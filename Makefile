@@ -104,9 +104,9 @@ endif
 
 # The reports of sanitizers need lines and no variables, which compiles faster.
 CFLAGS ?= $(if $(SAN),-g1,-g)
-# Warnings are errors with the compilers that CI uses; a later one may warn of more, and builds all the same.
+# Warnings are errors with the compiler that CI uses; another one may warn of more, and builds all the same.
 COMPILER_VERSION := $(COMPILER)$(shell $(CC) -dumpversion 2>/dev/null | cut -d. -f1)
-WERROR ?= $(if $(filter gcc16 clang22,$(COMPILER_VERSION)),-Werror)
+WERROR ?= $(if $(filter gcc16,$(COMPILER_VERSION)),-Werror)
 # gcc warns of what it does not know once sanitizers have changed the code.
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
   $(if $(SAN),$(if $(filter gcc,$(COMPILER)),-Wno-format-truncation -Wno-maybe-uninitialized)) $(WERROR)

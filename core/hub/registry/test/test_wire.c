@@ -39,7 +39,7 @@ static void begin(ph_hub *h, ph_reader *r, const ph_buf *b, ph_rows *in) {
 static void read_row(ph_rows *in, uint32_t i) {
   const char *id;
   size_t n;
-  uint32_t intents, ended;
+  uint32_t intents, ended = 0;
   ph_number num;
   assert_int_equal(ph__rows_next(in), 1);
   assert_int_equal(ph__r_id(in, &id, &n), 0);
