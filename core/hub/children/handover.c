@@ -219,7 +219,24 @@ bool ph_hub_start_will_await_state(ph_hub *h, uint64_t token) {
   return c && (c->spec->durable || ph__keeps_state(h));
 }
 
+bool ph__has_refused_move(const ph_member *from, uint64_t number) {
+  const ph_buf *refused = &from->refused_moves;
+  for (size_t at = 0; at < ph_buf_size(refused); at += sizeof number)
+    if (memcmp(ph_buf_at(refused) + at, &number, sizeof number) == 0) return true;
+  return false;
+}
+
+/* A refusal matters only until the old place has received it, so the oldest ones are dropped. */
+static void remember_refusal(ph_member *to, uint64_t number) {
+  enum { MOST_REFUSALS = 2048 }; /* twice the moves that a node begins at a time */
+  ph_buf *refused = &to->refused_moves;
+  if (ph_buf_size(refused) == MOST_REFUSALS * sizeof number) ph_buf_consume(refused, sizeof number);
+  /* Without memory, a repeated move may start an instance, which the old place then aborts. */
+  (void)!ph_buf_append(refused, &number, sizeof number);
+}
+
 static void say(ph_hub *h, ph_member *to, const ph_moving *x) {
+  if (x->word == PH_MOVE_REFUSED) remember_refusal(to, x->number);
   ph_batch *b = ph__out(h, to, PH_OUT_MOVE);
   if (b) ph__w_moving(b, x);
 }

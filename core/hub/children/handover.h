@@ -142,6 +142,8 @@ void ph__move_takes(ph_hub *h, ph_move *m);
 void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value); /* to its peer */
 /* to a member, about a move that has no record here */
 void ph__move_answer(ph_hub *h, ph_member *to, const ph_moving *x, uint8_t word);
+/* True if this node has recently answered REFUSED to the member's move with that number. */
+bool ph__has_refused_move(const ph_member *from, uint64_t number);
 /* Has it failed only because this node lacks memory, or time? Then it is to be tried again. */
 static inline bool ph__move_is_early(const ph_move *m) {
   return m->err == PH_ENOMEM || m->err == PH_EAGAIN;

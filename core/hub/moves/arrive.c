@@ -338,6 +338,9 @@ static void make_room(ph_hub *h, ph_child *c, const ph_fact *leaver) {
 /* false: it cannot come here now */
 static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
   if (!r || !r->live) return false;
+  /* Invariant: a refusal is final for its move. A repeated BEGIN or STATE may have crossed it, and
+   * the old place restarts the child as soon as it is refused. Its next try has another number. */
+  if (ph__has_refused_move(from, x->number)) return false;
   if (r->live->spec->durable) return false; /* the old place has missed the child's conversion */
   if (!ph__takes_children(h, &h->self) && !ph__is_home(h, r)) return false;
   if (!ph_number_eq(r->live->num, x->num) || !ph__fact_find(r, from)) return false;
