@@ -23,9 +23,16 @@ local function setup(options)
     state.n = state.n + by
     return state.n
   end
-  server.handle_cast = function(state, by) state.n = state.n + by end
+  function server.handle_cast(state, change)
+    state.n = type(change) == "table" and state.n * 10 + change.append or state.n + change
+  end
   package.loaded.server = server
-  assert(phub.start_link { hub_id = "h", max_concurrent_starts = options.max_concurrent_starts })
+  assert(phub.start_link {
+    hub_id = "h",
+    max_concurrent_starts = options.max_concurrent_starts,
+    dsup_shutdown_timeout = options.dsup_shutdown_timeout,
+    migration_strategy = options.handover and phub.strategy.migration.cold_swap { handover = true },
+  })
 end
 
 --- All children begin on the first node.
@@ -143,6 +150,43 @@ describe("a start that hangs on the new node", function()
       cluster:sleep(1000)
       assert.equal(5, cluster[2]:run(function() return phub.call("h", "c1", 0, 90000) end))
     end
+  end)
+end)
+
+describe("a node that leaves during a move whose start hangs", function()
+  local OPTIONS = { nodes = 3, handover = true, dsup_shutdown_timeout = 1000 }
+
+  --- The child's state leaves the first node for the second, which hangs. The third node casts meanwhile.
+  local function cast_during_move(cluster)
+    cluster[2]:run(delay_starts, math.huge)
+    cluster[1]:run(function(target)
+      phub.process.spawn(function() phub.migrate_child("h", "c1", target) end)
+    end, cluster[2].name)
+    cluster:sleep(1000)
+    cluster[3]:run(function()
+      for digit = 1, 3 do assert(phub.cast("h", "c1", { append = digit })) end
+    end)
+  end
+
+  local function count(cluster)
+    return cluster[1]:run(function() return phub.call("h", "c1", 0, 300000) end)
+  end
+
+  it("passes its accepted casts on, in their order", function()
+    local cluster <close> = new_cluster(OPTIONS)
+    cast_during_move(cluster)
+    cluster[3]:stop()
+    assert.equal(5123, count(cluster))
+  end)
+
+  it("does so even if a paused member uses up the time of the leave", function()
+    local cluster <close> = new_cluster(OPTIONS)
+    cast_during_move(cluster)
+    cluster[2]:pause()
+    cluster[3]:stop()
+    cluster[2]:resume()
+    assert.matches("not everything could be handed over in time", cluster:log())
+    assert.equal(5123, count(cluster))
   end)
 end)
 

@@ -168,7 +168,10 @@ static bool has_left(ph_hub *h) {
   uint64_t now = ph_now(h->env);
   bool apart = h->life.stage == PH_APART;
   if (h->life.stage == PH_WORKS || (apart && !h->life.stops)) return false;
-  if (now >= h->life.stop_deadline) return true;
+  if (now >= h->life.stop_deadline) {
+    ph__mail_pass_on(h); /* whatever has held up the leave must not cost other children's mail */
+    return true;
+  }
   if (h->life.stops) limit_requests(h);
   if (!ph_list_empty(&h->events.noted)) return false;
   if (apart) return ph__ops_done(h); /* it has nothing to hand over */
