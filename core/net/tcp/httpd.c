@@ -21,7 +21,6 @@ enum {
   CONNECTION_BYTES = 32 * 1024, /* the library's buffer, of which a request's head may fill half */
   SMALL_BYTES = 4096,           /* a transfer of this size is never aborted to make room */
   PROGRESS_BYTES = 16 * 1024,   /* a transfer that moves so much gets another timeout */
-  SHARES = 1024,                /* of max_buffered. Owners are hashed to them */
   ROUNDS = 8                    /* of the library in one run; each takes one step a connection */
 };
 
@@ -37,6 +36,11 @@ typedef enum conn_state {
   CLOSING
 } conn_state;
 
+typedef struct share { /* of max_buffered: the transfers of one owner */
+  uint64_t owner;
+  size_t buffered; /* their sum, which is not 0 */
+} share;
+
 typedef struct conn {
   ph_httpd_request request;
   conn_state state;
@@ -47,7 +51,7 @@ typedef struct conn {
   ph__traffic traffic; /* when `due` last passed */
   ph_list transfer;    /* in ph_httpd.transfers while `buffered` is not 0 */
   size_t buffered;
-  uint64_t owner; /* of the transfer; changes only while `buffered` is 0 */
+  share *share; /* includes `buffered`; NULL while that is 0 */
   struct MHD_Response *response;
   unsigned status;
   bool sends_file;
@@ -60,10 +64,10 @@ struct ph_httpd {
   ph_httpd_info info;
   struct MHD_Daemon *daemon;
   ph_list ready, taken;
-  ph_list timed;         /* ordered by `due` */
-  ph_list transfers;     /* the oldest first */
-  size_t buffered;       /* their sum */
-  size_t shares[SHARES]; /* that sum, by owner */
+  ph_list timed;     /* ordered by `due` */
+  ph_list transfers; /* the oldest first */
+  size_t buffered;   /* their sum */
+  ph_index shares;   /* that sum, by owner */
   uint64_t seed;
   ph_buf rejections; /* of ph_httpd_rejection */
 };
@@ -78,13 +82,39 @@ static bool is_exchange(conn_state state) {
   return state != IDLE && state != CLOSING;
 }
 
+static bool has_owner(const void *item, const void *owner) {
+  return ((const share *)item)->owner == *(const uint64_t *)owner;
+}
+
+static share *find_share(const ph_httpd *h, uint64_t owner) {
+  return ph_index_find(&h->shares, ph_hash64(owner), has_owner, &owner);
+}
+
 static void set_buffered(ph_httpd *h, conn *c, size_t bytes) {
-  if (bytes <= SMALL_BYTES) bytes = 0;
-  if (bytes && !c->buffered) ph_list_push(&h->transfers, &c->transfer);
-  if (!bytes && c->buffered) ph_list_remove(&c->transfer);
   h->buffered += bytes - c->buffered;
-  h->shares[c->owner % SHARES] += bytes - c->buffered;
+  c->share->buffered += bytes - c->buffered;
   c->buffered = bytes;
+}
+
+/* The caller then sets the transfer's size. False: no memory. */
+static bool begin_transfer(ph_httpd *h, conn *c, uint64_t owner) {
+  PH_ASSERT(!c->share);
+  c->share = find_share(h, owner);
+  if (!c->share) c->share = ph_index_new(&h->shares, ph_hash64(owner), sizeof *c->share);
+  if (!c->share) return false;
+  c->share->owner = owner;
+  ph_list_push(&h->transfers, &c->transfer);
+  return true;
+}
+
+static void end_transfer(ph_httpd *h, conn *c) {
+  set_buffered(h, c, 0);
+  ph_list_remove(&c->transfer);
+  if (c->share->buffered == 0) {
+    ph_index_remove(&h->shares, ph_hash64(c->share->owner), c->share);
+    ph_free(&h->env, c->share);
+  }
+  c->share = NULL;
 }
 
 static void start_timeout(ph_httpd *h, conn *c) {
@@ -107,7 +137,7 @@ static void enter(ph_httpd *h, conn *c, conn_state state) {
   if (c->state == SUSPENDED) MHD_resume_connection(c->mhd);
   h->info.exchanges = h->info.exchanges - is_exchange(c->state) + is_exchange(state);
   c->state = state;
-  set_buffered(h, c, 0);
+  if (c->share) end_transfer(h, c);
   if (!is_exchange(state)) clear_exchange(h, c);
   if (state == READING_BODY) return; /* the head and the body share one timeout */
   ph_list_remove(&c->link);
@@ -177,10 +207,10 @@ static conn *choose_victim(ph_httpd *h, const conn *spared) {
   conn *victim = NULL;
   size_t largest = h->cfg.max_buffered / 4;
   PH_EACH(conn, c, &h->transfers, transfer) {
-    size_t share = h->shares[c->owner % SHARES];
-    if (c == spared || (victim && share <= largest)) continue;
+    size_t held = c->share->buffered;
+    if (c == spared || (victim && held <= largest)) continue;
     victim = c;
-    if (share > largest) largest = share;
+    if (held > largest) largest = held;
   }
   return victim;
 }
@@ -225,12 +255,18 @@ static void note_owner(void *owner, const char *name, const char *value) {
   if (strcasecmp(name, "Authorization") == 0) *hash = ph_hash(value, strlen(value), *hash);
 }
 
+static uint64_t owner_of_body(const ph_httpd *h, conn *c) {
+  uint64_t owner = h->seed;
+  ph_httpd_each_header(&c->request, note_owner, &owner);
+  return owner;
+}
+
 static void buffer_body(ph_httpd *h, conn *c) {
-  if (!c->buffered && c->request.body.cap > SMALL_BYTES) {
-    c->owner = h->seed;
-    ph_httpd_each_header(&c->request, note_owner, &c->owner);
-  }
-  buffer(h, c, c->request.body.cap);
+  if (c->request.body.cap <= SMALL_BYTES) return;
+  if (c->share || begin_transfer(h, c, owner_of_body(h, c)))
+    buffer(h, c, c->request.body.cap);
+  else
+    reject(h, c, MHD_HTTP_SERVICE_UNAVAILABLE);
 }
 
 static void read_body(ph_httpd *h, conn *c, const char *data, size_t size) {
@@ -432,17 +468,16 @@ void ph_httpd_reply(ph_httpd *h, ph_httpd_request *r, const ph_httpd_response *r
   enter(h, c, WRITING);
   c->sends_file = response->file != NULL;
   if (c->sends_file) h->info.descriptors++;
-  c->owner = response->owner;
-  buffer(h, c, response->size);
+  if (response->size <= SMALL_BYTES) return;
+  if (begin_transfer(h, c, response->owner))
+    buffer(h, c, response->size);
+  else
+    abort_conn(h, c);
 }
 
 size_t ph_httpd_unsent(const ph_httpd *h, uint64_t owner) {
-  size_t bytes = 0;
-  if (!h->shares[owner % SHARES]) return 0;
-  PH_EACH(const conn, c, &h->transfers, transfer) {
-    if (c->owner == owner) bytes += c->buffered;
-  }
-  return bytes;
+  const share *s = find_share(h, owner);
+  return s ? s->buffered : 0;
 }
 
 int ph_httpd_detach(ph_httpd *h, ph_httpd_request *r) {
@@ -494,6 +529,7 @@ int ph_httpd_new(ph_loop *l, const ph_httpd_config *cfg, ph_httpd **out) {
   ph_list_init(&h->taken);
   ph_list_init(&h->timed);
   ph_list_init(&h->transfers);
+  ph_index_init(&h->shares, &h->env);
   ph_buf_init(&h->rejections, &h->env);
   int rc = start_listener(h, l, cfg->listen);
   if (rc == 0) rc = start_daemon(h);
@@ -521,6 +557,7 @@ void ph_httpd_free(ph_httpd *h) {
   PH_ASSERT(h->info.descriptors == 0 && h->info.exchanges == 0 && h->buffered == 0);
   for (ph_httpd_rejection r; ph_httpd_take_rejection(h, &r);) close(r.fd);
   ph_buf_deinit(&h->rejections);
+  ph_index_deinit(&h->shares);
   ph_env env = h->env;
   ph_free(&env, h);
 }
