@@ -52,6 +52,26 @@ bool ph_child_next_message(const ph_child *c, ph_index_iter *it, ph_named *out) 
   return next_named(records_of(c), PH_SECTION_MESSAGES, it, out);
 }
 
+static bool has_journal(const ph_child *c) {
+  static const char head[] = {'\xc4', 1, 'J'}; /* a binary key */
+  return ph_child_record(c, (ph_key){head, sizeof head}).p != NULL;
+}
+
+static bool has_unfinished_work(const ph_child *c) {
+  static const char end[] = {'\xc4', 1, 'E'};
+  if (has_journal(c) || ph_child_record(c, (ph_key){end, sizeof end}).p) return true;
+  ph_index_iter it = {0};
+  for (ph_named x; ph_child_next_message(c, &it, &x);)
+    if (*(const char *)x.name.p == 'o') return true;
+  return false;
+}
+
+bool ph_child_is_exactly_once(const ph_child *c) {
+  if (c->spec->exactly_once) return true;
+  if (c->proc) return c->proc->exactly_once;
+  return c->spec->durable && ph__saver_of(c) && has_unfinished_work(c);
+}
+
 bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out, uint64_t *hash) {
   const ph_keyed_record *x = ph__section_next(records_of(c), PH_SECTION_KEYS, it);
   if (!x) return false;
@@ -269,11 +289,6 @@ static bool can_commit(const ph_hub *h, const ph_child *c) {
   return !ph__is_over(c) && ph_child_has_register(c) && !ph__partitioned(&h->self);
 }
 
-static bool has_journal(const ph_child *c) {
-  static const char head[] = {'\xc4', 1, 'J'}; /* a binary key */
-  return ph_child_record(c, (ph_key){head, sizeof head}).p != NULL;
-}
-
 /* Without a journal, the next instance would know nothing of the callback's message. So the limits
  * are those of any durable server (last_callback.c). */
 bool ph__once_waits_for_journal(ph_hub *h, ph_child *c) {
@@ -334,7 +349,7 @@ void ph__once_exited(const ph_child *c) {
 
 bool ph__once_must_ask(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  if (!c->spec->exactly_once || ph__is_ending(c) || ph__is_ruined(c->row->reg)) return false;
+  if (!ph_child_is_exactly_once(c) || ph__is_ending(c) || ph__is_ruined(c->row->reg)) return false;
   if (c->proc || !s || !ph_child_has_register(c)) return true;
   if (!s->handle.has_state) return false;
   bool cannot_start = c->state == PH_CH_BACKOFF && !s->waits;

@@ -22,6 +22,10 @@ enum { PH_TAG_IN_DOUBT = 4 }; /* a stop with this tag ends nothing, and fails wi
 void ph_op_bind(ph_op *op, uint64_t tag); /* The stop that was added last ends no other start. */
 
 const ph_spec *ph_child_spec(const ph_child *c);
+/* True if the child's process has exactly_once, or is about to get it. A changed `child_specs` may
+ * have removed the field. A process still gets it if the register has a journal, a cast or an ended
+ * state, and then only finishes that work (lua/phub/app/once/removal.lua). */
+bool ph_child_is_exactly_once(const ph_child *c);
 bool ph_child_restarts(const ph_child *c, const ph_bytes *reason); /* by its spec's `restart` */
 
 /* The rest is for a durable child that has a process. */

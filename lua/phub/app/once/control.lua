@@ -222,6 +222,13 @@ function control.status(pid)
   }
 end
 
+---@param pid phub.pid  of this node
+---@return boolean
+function control.has_lost_field(pid)
+  local self = core.once_instance(pid)
+  return self ~= nil and self.has_lost_field == true
+end
+
 ---@class phub.once.stuck
 ---@field hub string
 ---@field id string
@@ -300,14 +307,16 @@ local function abandon_cast(self, item)
 end
 
 -- Describes the running callback once it has run for long enough. A call is not given up, because its target may be
--- running it. So a callback that makes many calls is caught between two of them.
+-- running it. So a callback that makes many calls is caught between two of them. A child that has lost exactly_once
+-- does give up a call: the same deploy may have removed the target's module.
 local function await_stall(self)
   local run = self.run
   if not run then return nil end
   core.sleep(math.max(0, run.began_at + STALLED_MS - core.now()))
   local deadline = core.now() + STALLED_MS
   while run.phase == "calling" and core.now() < deadline do core.sleep(POLL_MS) end
-  local is_stalled = self:is_alive() and self.run == run and run.phase ~= "calling" and run.phase ~= "returned"
+  local keeps_call = run.phase == "calling" and not self.has_lost_field
+  local is_stalled = self:is_alive() and self.run == run and not keeps_call and run.phase ~= "returned"
   if not is_stalled or self.ended then return nil end
   return { error = run.phase == "stepping" and "its step does not return" or "it does not return", attempts = 0,
     journal = journal_lines(self, run.message, true) }

@@ -229,6 +229,7 @@ function attempts.is_repeating() return notes.replayed_run() ~= nil and waits.is
 once.due_time = due_times.of
 once.is_unreadable = formats.is_unreadable
 once.status = control.status
+once.has_lost_field = control.has_lost_field
 once.pid_of = control.pid_of
 once.running = control.running
 once.stuck = control.stuck

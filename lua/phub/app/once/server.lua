@@ -364,7 +364,11 @@ function server.dispatch(name, module, state, value, from, needs, by_id, is_enve
   if not self.ended then self.state = state end
   local exit
   if self.phase == "starting" and self.exactly_once then
-    exit = resume(self, name)
+    if self.has_lost_field then
+      exit = require "phub.app.once.removal".finish(self, resume, name)
+    else
+      exit = resume(self, name)
+    end
   elseif is_envelope then
     exit = operations[value.op](self, value, from, needs)
   else

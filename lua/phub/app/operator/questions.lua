@@ -21,6 +21,7 @@ return {
   abandon = abandon,
   abandon_run = function(_, hub_id, id, run) return stuck.abandon(hub_id, id, nil, run) end,
   abandon_run_here = function(_, ...) return require "phub.app.once".answer("abandon_run", ...) end,
+  has_lost_field_here = function(_, pid) return stuck.has_lost_field(pid) end,
   suspensions = function(_, node, list) return require "phub.app.once".receive_suspensions(node, list) end,
   suspended = function(say, filter) return require "phub.app.operator.suspended".all(say, filter or {}) end,
   suspended_here = function(...) return require "phub.app.operator.suspended".here(...) end,

@@ -50,6 +50,17 @@ local function node_of(hub, id)
   return state == "stopping" and node or nil
 end
 
+--- True if the process finishes the work of a child whose spec no longer has exactly_once.
+---@param pid phub.pid  of this node
+---@return boolean
+function stuck.has_lost_field(pid) return once() and once().has_lost_field(pid) or false end
+
+local function runs_exactly_once(hub, id, spec)
+  if spec.exactly_once then return true end
+  local pid = spec.durable and core.get_pid(hub, id)
+  return pid and ask.some({ pid.node }, { "has_lost_field_here", pid }, ASK_MS)[pid.node]
+end
+
 --- Discards a child's suspended callback, or else its oldest failing cast, or else a callback that does not return. Waits
 --- if the child is between two instances.
 ---@param hub string
@@ -68,7 +79,7 @@ function stuck.abandon(hub, id, cause, run)
     local row, problem
     if not spec then row, problem = rows.find(hub, id) end
     if not spec and not row then return nil, problem or core.error("no_child", "there is no child " .. id) end
-    if not spec or not spec.exactly_once or waiting == "asleep" then
+    if not spec or waiting == "asleep" or not runs_exactly_once(hub, id, spec) then
       return nil, core.error("not_found", ("child %s has neither a suspended callback nor a failing cast"):format(id))
     end
     local node = node_of(hub, id)

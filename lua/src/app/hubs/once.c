@@ -32,8 +32,8 @@ static int push_boolean(lua_State *L, bool value) {
   return 1;
 }
 
-/* child() -> hub, id, kind, sleep_after, key_lifetime; nothing if the caller is no server of a hub
- */
+/* child() -> hub, id, kind, sleep_after, key_lifetime, and true if only the process has
+ * exactly_once; nothing if the caller is no server of a hub */
 static int child(lua_State *L) {
   const lph_proc *lp = lph_get(L)->cur->proc;
   ph_child_name name;
@@ -44,7 +44,7 @@ static int child(lua_State *L) {
   lua_pushstring(L, lp->p->exactly_once ? "exactly_once" : lp->p->saves ? "durable" : "plain");
   spec->sleep_after ? lua_pushinteger(L, (lua_Integer)spec->sleep_after) : lua_pushnil(L);
   spec->key_lifetime ? lua_pushinteger(L, (lua_Integer)spec->key_lifetime) : lua_pushnil(L);
-  return 5;
+  return spec->exactly_once || !lp->p->exactly_once ? 5 : 5 + push_boolean(L, true);
 }
 
 static void push_records(lph_ctx *ctx, lua_State *L, ph_reader *r) {

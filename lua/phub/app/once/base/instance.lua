@@ -35,6 +35,7 @@ local values = require "phub.app.once.base.values"
 ---@field id string
 ---@field address { hub: string, id: string }
 ---@field exactly_once boolean  false: a durable server that has been called with a key
+---@field has_lost_field? true  its spec lacks exactly_once: see removal.lua
 ---@field sleep_after? integer  of its spec
 ---@field salt? phub.once.salt
 ---@field key_lifetime? integer  of its spec
@@ -180,10 +181,11 @@ local function sort_records(records)
 end
 
 local function attach(self)
-  local hub, id, kind, sleep_after, key_lifetime = core.once_child()
+  local hub, id, kind, sleep_after, key_lifetime, has_lost_field = core.once_child()
   self.pid, self.hub, self.id, self.address = core.self(), hub, id, { hub = hub, id = id }
   self.exactly_once, self.sleep_after, self.key_lifetime = kind == "exactly_once", sleep_after, key_lifetime
   self.waiters, self.tick_timer = {}, nil
+  self.has_lost_field = has_lost_field
   if self.saved_by == "callback" then self.saved_by = "earlier process" end
   return core.once_attach(self)
 end

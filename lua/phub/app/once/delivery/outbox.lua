@@ -272,6 +272,9 @@ local function note_failure(self, item, failure)
   item.failure, item.attempts, outbox.failing[self] = failure, (item.attempts or 0) + 1, true
 end
 
+--- Lists a cast among the failing ones.
+outbox.note_failure = note_failure
+
 -- A cast waits for its target's stop in the outbox, unless that stop could in turn wait for the sender: the sender is
 -- stopped too, or its callback has a call behind the cast.
 local function may_block_stop(self, queue) return self.ended and self.ended.stopped or queue[queue.last].done end

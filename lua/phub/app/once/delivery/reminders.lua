@@ -43,8 +43,9 @@ end
 function reminders.is_unneeded(hub, child, id)
   if not core.is_alive(hub) then return nil end
   local kind, err = values.kind_of(hub, child, ASK_MS)
-  if kind and kind ~= "exactly_once" then return true end
-  local pid, needed = kind and core.get_pid(hub, child), nil
+  if kind == "plain" then return true end
+  -- A child that has lost exactly_once may have yet to read its records. It answers an envelope when it has finished them.
+  local pid, needed = kind == "exactly_once" and core.get_pid(hub, child), nil
   if pid then
     needed = ask.some({ pid.node }, { "once", "needs", hub, child, id }, ASK_MS)[pid.node]
   elseif kind then
