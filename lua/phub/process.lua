@@ -47,7 +47,7 @@ local process = {
   send_after = core.send_after,
   --- Stops a timer of send_after: the milliseconds that were left, or false when it has fired.
   ---@type fun(timer: phub.ref): number|false
-  cancel_timer = core.cancel_timer,
+  cancel_timer = core.process_cancel_timer,
 
   --- Ends the caller; no pcall catches it. Default reason: "normal". In the main chunk it ends the
   --- program: with code 0 for "normal" and "shutdown", else 1.

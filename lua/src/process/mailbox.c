@@ -543,7 +543,7 @@ static int process_send_after(lua_State *L) {
   return to_self ? send_after(L) : lph_after_commit(L, send_after);
 }
 
-static int process_cancel_timer(lua_State *L) {
+static int cancel_timer(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_ref ref;
   uint64_t left;
@@ -557,10 +557,18 @@ static int process_cancel_timer(lua_State *L) {
   return 1;
 }
 
+/* phub's own timers are no part of a replay, so its modules use cancel_timer. */
+static int process_cancel_timer(lua_State *L) {
+  ph_ref ref;
+  bool is_recorded = lph_is_journalled(lph_get(L)) && lph_to_ref(L, 1, &ref);
+  return is_recorded ? lph_intercept(L, "cancel_message", cancel_timer) : cancel_timer(L);
+}
+
 static const luaL_Reg functions[] = {{"send", process_send},
                                      {"receive", process_receive},
                                      {"send_after", process_send_after},
-                                     {"cancel_timer", process_cancel_timer},
+                                     {"cancel_timer", cancel_timer},
+                                     {"process_cancel_timer", process_cancel_timer},
                                      {NULL, NULL}};
 
 void lph_open_mailbox(lph_ctx *ctx, lua_State *L) {

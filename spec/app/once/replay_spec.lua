@@ -121,6 +121,25 @@ describe("through a crash, a callback", function()
     for i = 3, #log, 2 do assert.is_true(log[i] < log[i - 2]) end
   end)
 
+  it("gets the same results from process.cancel_timer, and the message of a timer that had fired", function()
+    local c <close> = replayed(function(state, is_new)
+      local results = {}
+      for _ = 1, 2 do
+        local early = process.send_after(50, process.self(), { "early" })
+        local late = process.send_after(1000, process.self(), { "late" })
+        process.sleep(is_new and 1 or 100)
+        for _, timer in ipairs { early, late, late } do table.insert(results, process.cancel_timer(timer)) end
+        once.call("b", "note", results)
+      end
+      state.results = results
+    end)
+    assert.is_nil(suspension(c))
+    local state = c:state "a"
+    assert.same(c:state "b".log[2], state.results)
+    assert.same({ false, "number", false }, { state.results[4], type(state.results[5]), state.results[6] })
+    assert.same({ { "early" }, { "early" } }, state.log)
+  end)
+
   it("spawns, signals and sets send_after in each attempt", function()
     local c <close> = replayed(function(_, is_new)
       local witness = process.whereis "witness"

@@ -72,6 +72,7 @@ local runs = {}
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field timer_names string[]  of those timers, if the run's own message is a timer
 ---@field cancel_counts? table<string, integer>  by name: how often it has cancelled a timer that was set
+---@field message_cancels? integer  how often it has called process.cancel_timer
 ---@field unwritten_notes? table<integer, true>  the entries, and 0 for the message, whose notes journal.write has to save
 ---@field timer_facts? any[]  while rehearsals are on: see timers.recall
 ---@field unordered_loops? phub.once.unordered_loops

@@ -345,6 +345,12 @@ function intercept.timer(change, ...)
   return timers.change(self, run, change, ...)
 end
 
+function intercept.cancel_message(cancel, timer)
+  local run = notes.replayed_run()
+  if not run then return cancel(timer) end
+  return timers.cancel_message(core.once_instance(core.self()), run, cancel, timer)
+end
+
 local function has_durable_sleeps()
   local self = core.once_instance(core.self())
   return self and self.host.has_durable_sleeps

@@ -72,6 +72,27 @@ local function recall_time_left(self, run, ms, name)
   return times[name][count]
 end
 
+--- process.cancel_timer, with the result of the first attempt. These timers have no names, so the note is by position.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param cancel fun(timer: phub.ref): number|false
+---@param timer phub.ref
+---@return number|false
+function timers.cancel_message(self, run, cancel, timer)
+  if rules.of(self, run) < release.V0_10 then return cancel(timer) end
+  local count = (run.message_cancels or 0) + 1
+  run.message_cancels = count
+  local results = notes.get(run, "cancels") or {}
+  if results[count] == nil then
+    results[count] = cancel(timer)
+    notes.set_lazily(self, run, "cancels", results)
+  elseif results[count] or run.rehearses then
+    -- After `false` the timer stays: the callback expects its message, which may have been lost with the last process.
+    cancel(timer)
+  end
+  return results[count]
+end
+
 --- Sets or cancels a timer. Only a lack of memory makes that fail. The callback must not commit without the change, so
 --- the instance then crashes.
 ---@param self phub.once.instance
