@@ -39,6 +39,7 @@ local function connect(is_secured)
   local near = assert(socket.connect("127.0.0.1", (select(2, server:getsockname()))))
   local far = assert(server:accept())
   assert(near:setoption("send-buffer-size", 32768))
+  assert(near:setoption("tcp-nodelay", true)) -- a close with unread TLS tickets would discard delayed bytes
   if is_secured then
     local tls = load("return " .. certificates.tls())()
     local parameters = { mode = "server", protocol = "any", key = tls.key, certificate = tls.cert }
@@ -171,17 +172,108 @@ for _, transport in ipairs { "TCP", "TLS" } do
       assert.same({ "b" }, second())
     end))
 
-    it("do not wait for a suspended coroutine of the same process", connected(function(near, far)
+    -- The same in a coroutine that only this process resumes.
+    local function suspend_receive(near, far, ...)
       assert(near:send "-a")
       assert.equal("-", far:receive(1))
       local co = coroutine.create(far.receive)
-      assert.same({ true, future.waiting }, { future.resume(co, far) })
+      assert.same({ true, future.waiting }, { future.resume(co, far, ...) })
+      return co
+    end
+
+    -- The results of such a coroutine.
+    local function finish(co)
+      return inside.soon(function()
+        local results = { select(2, assert(future.resume(co))) }
+        return results[1] ~= future.waiting and results
+      end)
+    end
+
+    it("get consecutive bytes in coroutines of one process", connected(function(near, far)
+      local texts = {}
+      for _ = 1, 2 do
+        coroutine.wrap(function()
+          local text = runs(assert(far:receive(SIZE)))
+          texts[#texts + 1] = text
+        end)()
+      end
+      assert(near:send(A .. B))
+      inside.soon(function() return texts[2] end)
+      table.sort(texts)
+      assert.same({ "300000a", "300000b" }, texts)
+    end))
+
+    it("finish the line of a suspended coroutine, and do not wait for its resume", connected(function(near, far)
+      local co = suspend_receive(near, far)
+      assert(near:send "b\r\nc\n")
+      assert.equal("c", far:receive())
+      assert.same({ "ab" }, finish(co))
+    end))
+
+    it("finish a receive by its own pattern and prefix, even after a close", connected(function(near, far)
+      local co = suspend_receive(near, far, 6, "<<")
+      assert(near:send "\r\nbc\n")
+      assert.same({ "c" }, begin(far, "receive")())
+      far:close()
+      assert.same({ "<<a\r\nb" }, finish(co))
+    end))
+
+    it("leave the rest of the stream to a suspended *a", connected(function(near, far)
+      local co = suspend_receive(near, far, "*a")
+      assert(near:send "b\n")
+      near:close()
+      assert.same({ nil, "closed", "" }, { far:receive() })
+      assert.same({ "ab\n" }, finish(co))
+    end))
+
+    if transport == "TCP" then -- LuaSec reports a reset like an orderly end
+      it("do not hide a reset from a suspended *a", connected(function(near, far)
+        local co = suspend_receive(near, far, "*a")
+        assert(near:setoption("linger", { on = true, timeout = 0 }))
+        near:close()
+        assert.same({ nil, "closed", "" }, { far:receive() })
+        assert.same({ nil, "closed", "a" }, finish(co))
+      end))
+    end
+
+    it("do not finish the receive of a closed coroutine", connected(function(near, far)
+      assert(coroutine.close(suspend_receive(near, far)))
       assert(near:send "b\n")
       assert.equal("b", far:receive())
-      assert(coroutine.close(co))
+    end))
+
+    it("wake a receive whose bytes were read by one that does not wait", connected(function(near, far)
+      far:settimeout(nil)
+      local first = begin_line(near, far)
+      local second = begin(far, "receive")
+      far:settimeout(0)
+      assert(near:send "b\nc\nc\n")
+      assert.equal("c", inside.soon(function() return far:receive() end))
+      assert.same({ { "ab" }, { "c" } }, { first(), second() })
     end))
   end)
 end
+
+describe("a receive of the main chunk", function()
+  it("keeps its line whole while a timeout of 0 lets processes run", function()
+    local near, far = connect(false)
+    assert(near:send "-a")
+    assert.equal("-", far:receive(1))
+    local second, busy_until = nil, os.clock() + 0.005
+    repeat until os.clock() > busy_until -- the main chunk lets processes run at most once in a millisecond
+    process.spawn(function()
+      far:settimeout(nil)
+      assert(near:send "b\nc\n")
+      second = far:receive()
+    end)
+    far:settimeout(0)
+    local first = far:receive()
+    inside.soon(function() return second end)
+    assert.same({ "ab", "c" }, { first, second })
+    near:close()
+    far:close()
+  end)
+end)
 
 describe("a send", function()
   it("of the main chunk takes its turn", function()

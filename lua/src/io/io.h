@@ -36,6 +36,8 @@ typedef struct lph_watch {
  * tried in vain first. */
 int lph_watch_wait(lph_ctx *ctx, lph_task *t, lph_watch *w, uint32_t event,
                    uint64_t due) PH_MUST_CHECK;
+/* Acts as if EPOLLIN had come, which must have been asked for. */
+void lph_watch_wake_readers(lph_ctx *ctx, const lph_watch *w);
 void lph_watch_end(lph_ctx *ctx, lph_watch *w); /* before it is closed, or freed */
 void lph_fds_ready(lph_fds *fds); /* something may have happened: whoever waits for it is woken */
 void lph_fds_free(lph_fds *fds, const ph_env *env); /* after the runtime */

@@ -24,11 +24,16 @@ enum { PIECE = 64 * 1024 };
  *   socket, data, nil, nil, TOTAL, OWN_SEND */
 enum { FOUND = 4, TOTAL = 5, OWN_SEND = 6 };
 
-/* At FOUND, as a to-be-closed slot: the unfinished result of a receive. */
+typedef enum { LINE, ALL, BYTES } pattern;
+
+/* At FOUND, as a to-be-closed slot: the result of a receive that has not returned yet. */
 typedef struct partial {
   ph_buf bytes;
+  pattern what;
+  size_t wanted;         /* for BYTES, including the prefix */
+  bool is_complete;      /* nothing is missing */
+  bool is_cut_off;       /* another receive has consumed the error that ended the stream */
   struct stream *stream; /* whose `reader` this is, or NULL */
-  ph_pid pid;            /* of the receive, while it is the reader */
 } partial;
 
 typedef struct stream {
@@ -41,10 +46,9 @@ typedef struct stream {
   uint64_t received, sent; /* bytes, unless it is secured */
   ph_list sends;           /* lph_queued_send.link */
   /* The receive that has paused with a part of its result, or NULL. The next bytes belong to it, so
-   * receives of other processes wait. Those of its own process do not: the reader may be a
-   * coroutine that only that process can resume. */
+   * `ahead` is empty. Whichever receive reads them adds them to that result. None waits for the
+   * reader to run: it may be a coroutine that only the waiting process could resume. */
   partial *reader;
-  ph_list receivers; /* ph_waiter.blocked: they wait for the reader */
 } stream;
 
 static const char stream_name[] = "phub.stream", found_name[] = "phub.found";
@@ -136,19 +140,9 @@ static int wait(lua_State *L, lph_ctx *ctx, stream *s, uint32_t event, uint64_t 
   return lph_wait(L, t, then(L, ctx, more));
 }
 
-static int wait_for_reader(lua_State *L, lph_ctx *ctx, stream *s, uint64_t due,
-                           lua_KFunction more) {
-  lph_task *t = lph_wait_begin(L, ctx);
-  int rc = ph_wait(lph_waiter(t), due);
-  if (rc < 0) lph_raise(L, rc, NULL);
-  ph_list_push(&s->receivers, &t->w.blocked);
-  return lph_wait(L, t, then(L, ctx, more));
-}
-
 static void release_reader(stream *s) {
   if (s->reader) s->reader->stream = NULL;
   s->reader = NULL;
-  for (ph_waiter *w; (w = PH_POP(ph_waiter, &s->receivers, blocked));) ph_wake(w, 0, NULL);
 }
 
 static void give_way(lua_State *L, lph_ctx *ctx, lua_KFunction more) {
@@ -157,8 +151,6 @@ static void give_way(lua_State *L, lph_ctx *ctx, lua_KFunction more) {
 
 /* ---- What was asked for ------------------------------------------------------------------------
  */
-
-typedef enum { LINE, ALL, BYTES } pattern;
 
 static pattern asked_for(lua_State *L, size_t *bytes) {
   *bytes = 0;
@@ -196,23 +188,22 @@ static size_t found_size(lua_State *L) {
   return found(L) ? ph_buf_size(found(L)) - LPH_STRING_HEAD : 0;
 }
 
-static ph_buf *find(lua_State *L, const lph_ctx *ctx, const char *p, size_t n) {
-  ph_buf *all = found(L);
-  if (!all) {
-    partial *result = lua_newuserdatauv(L, sizeof *result, 0);
-    *result = (partial){0};
-    all = &result->bytes;
-    ph_buf_init(all, ctx->env);
-    luaL_setmetatable(L, found_name);
-    lua_replace(L, FOUND);
-    lua_toclose(L, FOUND);
-    size_t size;
-    const char head[LPH_STRING_HEAD] = {0}, *prefix = luaL_optlstring(L, 3, "", &size);
-    append(L, all, head, sizeof head);
-    append(L, all, prefix, size);
-  }
-  append(L, all, p, n);
-  return all;
+/* The call's own result, which begins with the prefix. */
+static partial *own_result(lua_State *L, const lph_ctx *ctx) {
+  partial *result = lua_touserdata(L, FOUND);
+  if (result) return result;
+  result = lua_newuserdatauv(L, sizeof *result, 0);
+  *result = (partial){0};
+  result->what = asked_for(L, &result->wanted);
+  ph_buf_init(&result->bytes, ctx->env);
+  luaL_setmetatable(L, found_name);
+  lua_replace(L, FOUND);
+  lua_toclose(L, FOUND);
+  size_t size;
+  const char head[LPH_STRING_HEAD] = {0}, *prefix = luaL_optlstring(L, 3, "", &size);
+  append(L, &result->bytes, head, sizeof head);
+  append(L, &result->bytes, prefix, size);
+  return result;
 }
 
 static void push_found(lua_State *L) {
@@ -227,42 +218,60 @@ static void push_found(lua_State *L) {
   ph_buf_deinit(all);
 }
 
-/* Takes from these bytes what is asked for: how many. Pushes the result if this completes it. */
-static size_t take_line(lua_State *L, const lph_ctx *ctx, const char *p, size_t n, bool *done) {
-  const char *end = memchr(p, '\n', n), *cr;
+static size_t extend_line(lua_State *L, partial *result, const char *p, size_t n) {
+  const char *end = memchr(p, '\n', n);
   size_t line = end ? (size_t)(end - p) : n, used = end ? line + 1 : n;
-  *done = end != NULL;
-  cr = memchr(p, '\r', line);
-  if (end && !found(L) && (!cr || cr == end - 1)) {
-    lua_pushlstring(L, p, cr ? line - 1 : line);
-    return used;
-  }
-  while (cr) { /* luasocket leaves out all of them */
+  for (const char *cr; (cr = memchr(p, '\r', line));) { /* luasocket leaves out all of them */
     size_t before = (size_t)(cr - p);
-    find(L, ctx, p, before);
+    append(L, &result->bytes, p, before);
     p = cr + 1;
     line -= before + 1;
-    cr = memchr(p, '\r', line);
   }
-  find(L, ctx, p, line);
-  if (end) push_found(L);
+  append(L, &result->bytes, p, line);
+  result->is_complete = end != NULL;
   return used;
 }
 
+/* Adds to a result what it lacks of these bytes. Returns how many were used. */
+static size_t extend(lua_State *L, partial *result, const char *p, size_t n) {
+  if (result->what == LINE) return extend_line(L, result, p, n);
+  size_t missing = result->wanted - (ph_buf_size(&result->bytes) - LPH_STRING_HEAD);
+  bool is_enough = result->what == BYTES && n >= missing;
+  size_t used = is_enough ? missing : n;
+  append(L, &result->bytes, p, used);
+  result->is_complete = is_enough;
+  return used;
+}
+
+/* Pushes the line at p if it is whole and needs no copy. Returns how many bytes were used, or 0. */
+static size_t push_line(lua_State *L, const char *p, size_t n) {
+  const char *end = memchr(p, '\n', n);
+  if (!end) return 0;
+  size_t line = (size_t)(end - p);
+  const char *cr = memchr(p, '\r', line);
+  if (cr && cr != end - 1) return 0;
+  lua_pushlstring(L, p, cr ? line - 1 : line);
+  return line + 1;
+}
+
+/* Takes from these bytes what is asked for: how many. Pushes the result if this completes it. */
 static size_t take(lua_State *L, const lph_ctx *ctx, const char *p, size_t n, bool *done) {
-  size_t bytes;
-  pattern what = asked_for(L, &bytes);
-  if (what == LINE) return take_line(L, ctx, p, n, done);
-  size_t missing = bytes - found_size(L);
-  *done = what == BYTES && n >= missing;
-  if (*done && !found(L)) {
-    lua_pushlstring(L, p, missing);
-    return missing;
+  if (!found(L)) {
+    size_t bytes;
+    pattern what = asked_for(L, &bytes);
+    *done = true;
+    if (what == BYTES && n >= bytes) {
+      lua_pushlstring(L, p, bytes);
+      return bytes;
+    }
+    size_t line = what == LINE ? push_line(L, p, n) : 0;
+    if (line) return line;
   }
-  if (*done) n = missing;
-  find(L, ctx, p, n);
+  partial *result = own_result(L, ctx);
+  size_t used = extend(L, result, p, n);
+  *done = result->is_complete;
   if (*done) push_found(L);
-  return n;
+  return used;
 }
 
 /* ---- receive ----------------------------------------------------------------------------------
@@ -306,9 +315,10 @@ static int not_found(lua_State *L, const char *err) {
 }
 
 static int over(lua_State *L, outcome o) {
-  size_t bytes;
+  const partial *result = lua_touserdata(L, FOUND);
   bool any = found_size(L) > lua_rawlen(L, 3);
-  if (!any || asked_for(L, &bytes) != ALL || !o.is_end) return not_found(L, o.err);
+  bool is_whole = any && result->what == ALL && o.is_end && !result->is_cut_off;
+  if (!is_whole) return not_found(L, o.err);
   push_found(L);
   return 1;
 }
@@ -322,7 +332,21 @@ static bool take_ahead(lua_State *L, const lph_ctx *ctx, stream *s) {
   return done;
 }
 
+/* Gives another receive, the reader, its share of what was read. The rest goes to `ahead`. */
+static void serve_reader(lua_State *L, stream *s, outcome o) {
+  partial *reader = s->reader;
+  if (o.err && !o.event && !o.is_end) reader->is_cut_off = true;
+  if (o.n == 0) return;
+  size_t used = extend(L, reader, o.data, o.n);
+  if (reader->is_complete) release_reader(s);
+  append(L, &s->ahead, o.data + used, o.n - used);
+}
+
 static bool take_read(lua_State *L, const lph_ctx *ctx, stream *s, outcome o) {
+  if (s->reader && s->reader != lua_touserdata(L, FOUND)) {
+    serve_reader(L, s, o);
+    return take_ahead(L, ctx, s);
+  }
   bool done = false;
   if (o.n == 0) return false;
   size_t used = take(L, ctx, o.data, o.n, &done);
@@ -330,58 +354,59 @@ static bool take_read(lua_State *L, const lph_ctx *ctx, stream *s, outcome o) {
   return done;
 }
 
-/* Before a receive pauses. One that has taken nothing keeps nobody waiting. */
-static void become_reader(lua_State *L, const lph_ctx *ctx, stream *s) {
+/* Before a receive pauses. One that has taken nothing has no claim to the next bytes. */
+static void become_reader(lua_State *L, stream *s) {
   partial *result = lua_touserdata(L, FOUND);
+  if (!result || s->reader || result->stream) return;
   bool has_taken_bytes = found_size(L) > lua_rawlen(L, 3);
-  if (s->reader || !has_taken_bytes || result->stream) return;
+  if (!has_taken_bytes) return;
   result->stream = s;
-  result->pid = ctx->cur->self;
   s->reader = result;
 }
 
-static bool has_other_reader(lua_State *L, const lph_ctx *ctx, const stream *s) {
-  if (!s->reader || s->reader == lua_touserdata(L, FOUND)) return false;
-  return s->reader->pid != ctx->cur->self;
+/* A receive that may wait relies on epoll to announce new bytes. */
+static outcome read_piece(lua_State *L, lph_ctx *ctx, stream *s, char *piece, bool may_pause) {
+  bool expects_event = s->watch.drained && s->watch.asked & EPOLLIN;
+  if (may_pause && expects_event && !s->watch.more) return (outcome){.event = EPOLLIN};
+  outcome o = s->secured ? read_secured(L, s) : read_plain(s, piece);
+  /* epoll drops the event of bytes that are read before it is collected. Other receives may be
+   * waiting for that event, and their results are now complete or in `ahead`. */
+  if (expects_event && (o.n || !o.event)) lph_watch_wake_readers(ctx, &s->watch);
+  if (o.event == EPOLLIN) s->watch.drained = true;
+  return o;
 }
 
 static int receive_woken(lua_State *L, int status, lua_KContext k);
 static int receive_again(lua_State *L, int status, lua_KContext k);
 
 /* err: how the last wait has ended */
-static int receive(lua_State *L, int err) {
+static int receive(lua_State *L, int err, bool has_paused) {
   lph_ctx *ctx = lph_get(L);
   bool turned = false;
-  for (;;) {
+  for (;; has_paused = true) {
     char piece[PIECE];
     stream *s = stream_of(L);
     lua_settop(L, TOTAL);
-    bool is_blocked = has_other_reader(L, ctx, s);
-    if (!is_blocked && take_ahead(L, ctx, s)) return 1;
+    const partial *result = has_paused ? lua_touserdata(L, FOUND) : NULL;
+    if (result && result->is_complete) { /* another receive has read the rest */
+      push_found(L);
+      return 1;
+    }
+    if (take_ahead(L, ctx, s)) return 1;
     if (err == PH_EINVAL) return not_found(L, "closed");
     uint64_t due = err ? 0 : may_wait(L, ctx);
     if (!due && !turned) {
       turned = true;
+      become_reader(L, s);
       lph_main_turn(ctx, L);
       continue;
     }
-    if (is_blocked && due) {
-      err = wait_for_reader(L, ctx, s, due, receive_woken);
-      continue;
-    }
-    outcome o = {.event = EPOLLIN};
-    if (is_blocked) {
-      o.err = s->secured ? "wantread" : "timeout";
-    } else {
-      bool nothing = s->watch.drained && !s->watch.more && s->watch.asked & EPOLLIN;
-      if (!due || !nothing) o = s->secured ? read_secured(L, s) : read_plain(s, piece);
-      if (o.event == EPOLLIN) s->watch.drained = true;
-    }
+    outcome o = read_piece(L, ctx, s, piece, due != 0);
     if (take_read(L, ctx, s, o)) return 1;
     if (o.err && !o.event) return over(L, o);
     if (!o.n && !due) return not_found(L, err && !s->wants ? "timeout" : o.err);
     err = 0;
-    become_reader(L, ctx, s);
+    become_reader(L, s);
     if (o.n)
       give_way(L, ctx, receive_again);
     else
@@ -391,13 +416,13 @@ static int receive(lua_State *L, int err) {
 
 static int receive_woken(lua_State *L, int status, lua_KContext k) {
   (void)status;
-  return receive(L, ((const lph_task *)k)->err);
+  return receive(L, ((const lph_task *)k)->err, true);
 }
 
 static int receive_again(lua_State *L, int status, lua_KContext k) {
   (void)status;
   (void)k;
-  return receive(L, 0);
+  return receive(L, 0, true);
 }
 
 /* receive(socket[, pattern[, prefix]]) */
@@ -412,9 +437,9 @@ static int socket_receive(lua_State *L) {
       lua_pushvalue(L, 3);
       return 1;
     }
-    find(L, lph_get(L), "", 0);
+    own_result(L, lph_get(L));
   }
-  return receive(L, 0);
+  return receive(L, 0, false);
 }
 
 /* ---- send --------------------------------------------------------------------------------------
@@ -573,7 +598,6 @@ static int core_stream(lua_State *L) {
   s->wants = lua_toboolean(L, 3);
   ph_buf_init(&s->ahead, ctx->env);
   ph_list_init(&s->sends);
-  ph_list_init(&s->receivers);
   luaL_setmetatable(L, stream_name);
   append(L, &s->ahead, ahead, size);
   return 1;

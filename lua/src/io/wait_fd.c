@@ -288,6 +288,10 @@ int lph_watch_wait(lph_ctx *ctx, lph_task *t, lph_watch *w, uint32_t event, uint
   return enlist(ctx, t, f, event, due);
 }
 
+void lph_watch_wake_readers(lph_ctx *ctx, const lph_watch *w) {
+  wake(ctx->fds, w->fd, ctx->fds->at[w->fd], EPOLLIN);
+}
+
 void lph_watch_end(lph_ctx *ctx, lph_watch *w) {
   if (w->asked) watch(ctx->fds->at[w->fd], NULL, 0);
   w->fd = -1;
