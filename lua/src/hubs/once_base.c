@@ -9,10 +9,26 @@
 
 enum { MARGIN = 4096 }; /* of max_message: for what an envelope or a record adds to a body */
 
+static const char needs_quorum[] =
+    "exactly_once needs a hub with a quorum strategy or with PostgreSQL as its storage";
+
 const char *lph_once_refuses_hub(lph_ctx *ctx, ph_hub *h) {
   if (!lph_once_is_registered()) return LPH_NO_APP;
   if (!ph_rt_started(ctx->rt) || ph_hub_is_linearizable(h)) return NULL;
-  return "exactly_once needs a hub with a quorum strategy or with PostgreSQL as its storage";
+  if (!ctx->waives_quorum) return needs_quorum;
+  ctx->has_waived_quorum = true;
+  return NULL;
+}
+
+/* waive_quorum(bool): whether this simulated node stands for a program without a node.
+ * Returns the refusal that has been waived since the last call, if any. */
+static int waive_quorum(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  if (!ctx->simulated) return luaL_error(L, "only a simulated node can waive the quorum");
+  ctx->waives_quorum = lua_toboolean(L, 1);
+  lua_pushstring(L, ctx->has_waived_quorum ? needs_quorum : NULL);
+  ctx->has_waived_quorum = false;
+  return 1;
 }
 
 /* The names are those of lua/phub/app/once/base/instance.lua. */
@@ -155,6 +171,7 @@ static const luaL_Reg functions[] = {{"key_memory", key_memory},
                                      {"once_wrap_reading", lph_wrap_reading},
                                      {"server_step", step},
                                      {"unordered_next", lph_unordered_next},
+                                     {"waive_quorum", waive_quorum},
                                      {NULL, NULL}};
 
 void lph_open_once_base(lph_ctx *ctx, lua_State *L) {

@@ -20,9 +20,11 @@ end
 --- Runs the program until it returns, or would start its actors or a gateway. Raises the program's error.
 ---@param program function
 ---@param arguments string[]
+---@return boolean has_returned  false if the rest of the program has not run
 function declarations.load(program, arguments)
   local loaded = core.future_new()
   local restore_require
+  local has_returned = false
   local function finish()
     restore_require()
     loaded:resolve(true)
@@ -39,11 +41,13 @@ function declarations.load(program, arguments)
     restore_require = main_chunk.let_modules_wait()
     local ok, err = pcall(program, table.unpack(arguments))
     restore_require()
+    has_returned = ok
     if ok then finish() else loaded:reject(core.text(err)) end
   end)
   local ok, problem = loaded:await(math.huge)
   if not ok then error(problem, 0) end
   declare.check_complete()
+  return has_returned
 end
 
 return declarations

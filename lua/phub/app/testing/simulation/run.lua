@@ -35,6 +35,7 @@ local testing = require "phub.testing"
 ---@field extra_rounds integer  how many rounds have followed a first one
 ---@field is_outlasted? true  a task was still advancing after the last round of jumps
 ---@field progress fun(detail: string)  is called during long work
+---@field early_hubs? table<string, true>  those that start before the actors, if the program goes on after that
 ---@field survey? phub.simulation.survey
 ---@field actors? table<string, table<string, table>>  the states at the last moment of rest
 local Run = {}
@@ -52,6 +53,8 @@ local REST_MS, SUSPENDED_MS, UNANSWERED_MS = 40 * SECOND, 100 * SECOND, 5 * MINU
 Run.REST_MS, Run.WAKE_MS = REST_MS, WAKE_MS
 local MAX_IDLE_WORK = 2000000
 local LAST_TIMER_TIME = FIRST_TIME + 50 * 365 * DAY -- a later timer is taken to mean "never"
+local NO_HUB = "^([^\n]-)not_alive: no such hub: (%S+)"
+local NO_HUB_FOR_CHILD = "^([^\n]-)invalid_argument: hub (%S+) does not run on this node" -- outside a step
 local OVERRUNS = {
   work = "a loop, or a chain of messages, does not end",
   cpu = "a loop in this function does not end",
@@ -62,10 +65,20 @@ local OVERRUNS = {
 
 local EVENTS = {}
 
+--- A missing hub is no mistake if the part of the program that does not run may start it.
+---@param text string  of a problem
+---@return string
+local function excuse_late_hub(self, text)
+  local subject, hub = text:match(NO_HUB)
+  if not hub then subject, hub = text:match(NO_HUB_FOR_CHILD) end
+  if not hub or not self.early_hubs or self.early_hubs[hub] then return text end
+  return ("%sa hub that starts after the actors or in phub.run, such as %s, is not simulated"):format(subject, hub)
+end
+
 ---@param kind string
 ---@param text string
 function Run:add_problem(kind, text)
-  local problem = problems.new(kind, text)
+  local problem = problems.new(kind, excuse_late_hub(self, text))
   problem.invented = self.services.invented
   problem.step_count = self.step_count
   problem.is_after_edge = self.has_edge
@@ -267,12 +280,14 @@ end
 
 local function start(self, max_work)
   local script, cluster = self.script, self.cluster
+  local nodes = script.nodes or 1
   function cluster.prepare(node)
-    self:ask(node.number, "install", "phub.app.testing.simulation.node", script.rules, self.rules.libraries, max_work)
+    self:ask(node.number, "install", "phub.app.testing.simulation.node", script.rules, self.rules.libraries, max_work,
+      nodes)
   end
-  for number = 1, script.nodes or 1 do
+  for number = 1, nodes do
     cluster:add()
-    self:run_job(number, "start", script.app)
+    self.early_hubs = self:run_job(number, "start", script.app)
   end
   self:pass(SECOND)
   cluster:slow(1, 30)

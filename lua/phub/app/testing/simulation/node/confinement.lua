@@ -1,6 +1,7 @@
 -- Closes what simulated nodes leave open for tests: C libraries, hubs' files, the terminal and phub's own variables.
 --
 -- This guards against a program's ordinary effects. It is no protection against a hostile one.
+local builtin = require "phub.strategy.builtin"
 local core = require "phub.core"
 local declarations = require "phub.app.testing.declarations"
 local loading = require "phub.app.testing.simulation.loading"
@@ -13,6 +14,8 @@ local confinement = {}
 local DATABASE = "postgresql://simulated"
 local SECRET = "the secret of gateways in phub simulate"
 local LOOKUPS = { "toip", "tohostname", "getaddrinfo", "getnameinfo" }
+
+local started_hubs = {} ---@type table<string, true>  by id
 
 local function do_nothing() return true end
 
@@ -49,16 +52,48 @@ local function restrict_luasocket(wall)
   end
 end
 
--- Hubs store in the simulated database, and keep their votes in memory.
-local function redirect_hubs()
+--- A copy of a table in which that field is at most `limit`. An invalid value stays, for the hub to refuse.
+---@param given table
+---@param field string
+---@param limit integer
+---@return table
+local function with_limit(given, field, limit)
+  local copy = {}
+  for key, value in next, given do copy[key] = value end
+  local size = type(copy[field]) == "number" and math.tointeger(copy[field])
+  if size and size > limit then copy[field] = limit end
+  return copy
+end
+
+--- The run chooses the number of nodes, so a hub must not wait for more of them.
+---@param given phub.config
+---@param nodes integer
+---@return phub.config
+local function fit_to_cluster(given, nodes)
+  local config = with_limit(given, "founding_size", nodes)
+  local strategy = config.partition_tolerance_strategy
+  if not builtin.definition(strategy) or builtin.wrong(strategy) then return config end
+  if strategy.name == "static_quorum" then
+    config.partition_tolerance_strategy = strategy(with_limit(strategy.options, "quorum_size", nodes // 2 + 1))
+  elseif strategy.name == "majority_quorum" then
+    config.partition_tolerance_strategy = strategy(with_limit(strategy.options, "initial_cluster_size", nodes))
+  end
+  return config
+end
+
+--- Hubs store in the simulated database, and keep their votes in memory.
+---@param nodes integer
+local function redirect_hubs(nodes)
   local start_link, hub_start = phub.start_link, core.hub_start
-  rawset(phub, "start_link", function(config)
+  rawset(phub, "start_link", function(given)
+    local config = fit_to_cluster(given, nodes)
     config.storage = config.storage and DATABASE
     return start_link(config)
   end)
   function core.votes_load() end
   function core.hub_start(checked, ...)
     checked.votes_file = nil
+    started_hubs[checked.hub_id] = true
     return hub_start(checked, ...)
   end
 end
@@ -87,27 +122,38 @@ end
 --- Call this before the node starts, and before it loads the rules, which may require modules of the application.
 ---@param libraries string[]
 ---@param wall fun(): number  the simulated time in s since 1970
-function confinement.enter(libraries, wall)
+---@param nodes integer  in the run
+function confinement.enter(libraries, wall, nodes)
   restrict_libraries(libraries)
   restrict_luasocket(wall)
-  redirect_hubs()
+  redirect_hubs(nodes)
   detach_terminal()
   hide_settings()
   rawset(os, "exit", function() error("the program calls os.exit", 2) end)
 end
 
 --- Loads the application, and starts its actors.
+---
+--- A program that starts its actors itself, but no node, is the only member of its hubs. Their children with
+--- `exactly_once` then need no quorum. Whether this is such a program is known only when the loading has ended.
 ---@param file string
----@return function  its chunk
+---@return function chunk
+---@return table<string, true>? hubs  the ids of those that have started, if the rest of the program might start others
 function confinement.start(file)
   local start_actors = phub.actor.start
-  rawset(phub.node, "start", do_nothing)
+  rawset(phub.node, "start", function()
+    core.waive_quorum(false)
+    return true
+  end)
   local chunk, problem = loadfile(file)
   if not chunk then error(problem, 0) end
   declarations.prepare(file, {})
-  declarations.load(chunk, {})
+  core.waive_quorum(true)
+  local is_for_serve = declarations.load(chunk, {})
+  local refusal = is_for_serve and core.waive_quorum(false)
+  if refusal then error(refusal, 0) end
   start_actors { storage = DATABASE }
-  return chunk
+  return chunk, not is_for_serve and started_hubs or nil
 end
 
 return confinement

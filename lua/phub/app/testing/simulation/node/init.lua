@@ -23,12 +23,14 @@ local chunk ---@type function
 local jobs = {}
 
 --- The rules load here too, because their modules may wait.
+---@return table<string, true>?  see confinement.start
 function jobs.start(app)
   local work = native.read_meter()
   rules = load_rules(rules_path)
   detectors.install(rules)
   native.rewind_meter(work)
-  chunk = confinement.start(app)
+  local hubs
+  chunk, hubs = confinement.start(app)
   for name in pairs(rules.always) do
     if not registry.get(name) then error("always: there is no actor type " .. name, 0) end
   end
@@ -37,6 +39,7 @@ function jobs.start(app)
     local def = registry.get(type_name)
     if not (def and def.methods[method]) then error("calls: there is no method " .. name, 0) end
   end
+  return hubs
 end
 
 function jobs.setup()
@@ -110,9 +113,10 @@ end
 ---@param rules_file? string
 ---@param libraries string[]
 ---@param max_work integer
-return function(agent, given_native, rules_file, libraries, max_work)
+---@param nodes integer  in the run
+return function(agent, given_native, rules_file, libraries, max_work, nodes)
   native = given_native
-  confinement.enter(libraries, native.wall)
+  confinement.enter(libraries, native.wall, nodes)
   rules_path = rules_file
   local functions = native.start_meter(max_work)
 
