@@ -328,6 +328,8 @@
   X(TOPIC_LATE, "a target skips nothing after a gap", "messages arrive twice") \
   X(TOPIC_LOST_NODE, "a relay does not list nodes that it has lost", "messages arrive twice") \
   X(TOPIC_LEAVERS, "a fed relay does not list nodes that have left", "messages arrive twice") \
+  X(LEAVERS_VOTES, "the quorum depends on leavers until their children have gone", \
+    "the quorum is lost for good") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \
     "a start has no answer")
 /* clang-format on */

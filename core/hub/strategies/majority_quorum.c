@@ -20,6 +20,7 @@ typedef struct majority_quorum {
   bool lapsed;        /* another list has replaced it: all children stop */
   bool unkept;        /* there was no memory to keep it with */
   uint64_t keep_at;   /* the host could not keep it, and is asked again; PH_NEVER: it has */
+  uint64_t hurry_at;  /* see watch_leavers, ns; 0: the quorum does not depend on leavers */
 } majority_quorum;
 
 static const ph_option options[] = {
@@ -122,6 +123,7 @@ static int begin(void *self, ph_hub *h) {
   s->leases.lent = before ? before->leases.lent : h->quorum.votes && s->track_max_size == 0;
   s->keep_at = before ? before->keep_at : PH_NEVER;
   s->lapsed = before && before->lapsed;
+  s->hurry_at = before ? before->hurry_at : 0;
   if (!err) err = ph__leases_begin(h, &s->leases, before ? &before->leases : NULL, true);
   if (err)
     ph__votes_deinit(&s->votes);
@@ -157,17 +159,82 @@ static bool are_leases_steady(const ph_hub *h) {
   return true;
 }
 
+typedef struct census {
+  uint64_t staying, leaving; /* voters in the view, with this node */
+  uint64_t absent;           /* the other voters, and the free places */
+  uint64_t candidates;       /* nodes that stay, and are to get a vote */
+} census;
+
+static void add_to_census(census *c, const majority_quorum *s, const ph_member *m) {
+  if (!has_vote(s, m)) {
+    c->candidates += !m->leaving && has_room(s, m);
+    return;
+  }
+  c->absent--;
+  c->leaving += m->leaving;
+  c->staying += !m->leaving;
+}
+
+static census take_census(const majority_quorum *s, const ph_hub *h) {
+  census c = {.absent = s->votes.taken + ph__votes_free(&s->votes)};
+  add_to_census(&c, s, &h->self);
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED) add_to_census(&c, s, m);
+  return c;
+}
+
+/* True if the voters that stay are no quorum, but changes of the list can make them one. */
+static bool depends_on_leavers(const majority_quorum *s, const ph_hub *h) {
+  if (s->forget_leavers == 0 || PH_BROKEN(LEAVERS_VOTES)) return false;
+  census c = take_census(s, h);
+  bool can_recover = c.staying + c.candidates > c.absent;
+  return c.leaving > 0 && c.staying < ph__votes_needed(&s->votes) && can_recover;
+}
+
+/* Invariant: the voters that stay are a quorum before the leavers have gone. A leaver exits at its
+ * deadline, with or without a vote, and nobody can change the list without a quorum. So while the
+ * quorum depends on leavers, a change does not wait for their children, and waits for steady leases
+ * only until `hurry_at`. The leavers' shutdown timeout is taken to be that of this hub.
+ *
+ * Neither wait is needed for safety: a node without a vote runs children by the voters' leases. */
+static void watch_leavers(majority_quorum *s, const ph_hub *h) {
+  if (!depends_on_leavers(s, h))
+    s->hurry_at = 0;
+  else if (!s->hurry_at)
+    s->hurry_at = ph_due(h->env, h->cfg.shutdown_timeout / 4);
+}
+
+static bool loses_vote(const majority_quorum *s, const ph_hub *h, const ph_member *m) {
+  if (s->forget_leavers == 0 || !m->leaving || !has_vote(s, m)) return false;
+  if (!s->hurry_at) return ph_list_empty(&m->facts);
+  /* If removals alone leave no majority, candidates get their votes first. A candidate that has
+   * just started needs the leavers as its witnesses (lease.c), or the next change has to wait. */
+  census c = take_census(s, h);
+  return c.staying > c.absent;
+}
+
+/* A hurried change may cost a newcomer its quorum for a moment. It must not cost the voters theirs,
+ * since a leaver then exits with its vote. So it needs a lease from each voter of the next list. */
+static bool can_hurry(const majority_quorum *s, const ph_hub *h, const ph_member *changes) {
+  uint64_t now = ph_now(h->env);
+  if (!s->hurry_at || now < s->hurry_at) return false;
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    bool will_vote = m->phase == PH_INCLUDED && has_vote(s, m) != (m == changes);
+    if (will_vote && ph__lease_from(h, m).until <= now) return false;
+  }
+  return true;
+}
+
 /* The next member that gets a vote, or loses it; NULL: none does. */
 static const ph_member *next_change(majority_quorum *s, ph_hub *h, bool *waits) {
   if (!has_vote(s, &h->self)) return has_room(s, &h->self) ? &h->self : NULL;
   PH_EACH(const ph_member, m, &h->members.all, all) {
     if (m->phase != PH_INCLUDED) continue;
-    bool has = has_vote(s, m);
-    bool loses_vote = has && m->leaving && s->forget_leavers != 0 && ph_list_empty(&m->facts);
-    bool gets_vote = !has && !m->leaving && has_room(s, m);
-    if (!loses_vote && !gets_vote) continue;
-    bool lowers_quorum = loses_vote && (ph__votes_free(&s->votes) + s->votes.taken) % 2 == 0;
-    if (lowers_quorum || are_leases_steady(h)) return m;
+    bool loses = loses_vote(s, h, m);
+    bool gets = !has_vote(s, m) && !m->leaving && has_room(s, m);
+    if (!loses && !gets) continue;
+    bool lowers_quorum = loses && (ph__votes_free(&s->votes) + s->votes.taken) % 2 == 0;
+    if (lowers_quorum || are_leases_steady(h) || can_hurry(s, h, m)) return m;
     *waits = true;
   }
   return NULL;
@@ -184,6 +251,7 @@ static ph_key next_forgotten(const majority_quorum *s) {
 
 static void change(majority_quorum *s, ph_hub *h) {
   bool waits = false;
+  watch_leavers(s, h);
   if (!h->view.agreed || !ph__is_free(h) || !leads(s, h)) return;
   /* One that stands still has yet to read the last list, though it was acknowledged. */
   bool told = !ph__fence_waits(&s->told) && !ph__some_sealed(h);
@@ -329,21 +397,26 @@ static void again(void *self, ph_hub *h, ph_member *m) {
 
 /* The voters that stay are no quorum, and a new member has yet to get its vote. */
 static bool awaits_vote(const majority_quorum *s, const ph_hub *h) {
-  size_t voters = 0, candidates = 0;
+  census c = take_census(s, h);
+  return c.candidates > 0 && c.staying < ph__votes_needed(&s->votes) && !ph__partitioned(&h->self);
+}
+
+/* True if a leaver has lost its vote before its children, which run by the voters' leases. */
+static bool has_dependent_leaver(const majority_quorum *s, const ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all) {
-    if (m->phase != PH_INCLUDED || m->leaving) continue;
-    voters += has_vote(s, m);
-    candidates += !has_vote(s, m) && has_room(s, m);
+    if (m->phase != PH_INCLUDED || !m->leaving || has_vote(s, m)) continue;
+    if (!ph_list_empty(&m->facts)) return true;
   }
-  return candidates > 0 && voters < ph__votes_needed(&s->votes) && !ph__partitioned(&h->self);
+  return false;
 }
 
 /* Once it has gone, the others may be too few to take its vote away, or to have a quorum. If it
  * lacks a strategy of theirs, they may not go by this one any more. */
 static bool must_stay(void *self, ph_hub *h) {
   majority_quorum *s = self;
-  bool keeps_vote = s->forget_leavers != 0 && has_vote(s, &h->self) && !ph__partitioned(&h->self) &&
-                    ph__others_stay(h);
+  bool is_forgettable = s->forget_leavers != 0 && has_vote(s, &h->self);
+  bool is_needed = ph__others_stay(h) || has_dependent_leaver(s, h);
+  bool keeps_vote = is_forgettable && is_needed && !ph__partitioned(&h->self);
   if (keeps_vote && h->rules.mismatch) keeps_vote = ph__leases_wait(h, &s->leases);
   if (awaits_vote(s, h) && ph__leases_wait(h, &s->leases)) return true;
   return keeps_vote || ph__leases_carry(h, &s->leases, (size_t)ph__votes_needed(&s->votes));

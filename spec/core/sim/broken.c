@@ -22,6 +22,7 @@
 #define DISKS    "core/hub/durable/test/test_disks"
 #define STORAGE  "core/hub/storage/test/test_storage"
 #define RESTARTS "core/hub/quorum/test/test_restarts"
+#define VOTES    "core/hub/quorum/test/test_votes"
 #define OPS      "core/hub/requests/test/test_ops"
 #define ENDS     "core/hub/sync/test/test_ends_first"
 #define CACHE    "core/hub/durable/test/test_cache"
@@ -91,6 +92,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_RETIRED] = TEST(WIRE, a_retired_incarnation_is_another_requester),
     [PH_BREAK_TERMINATES] = HISTORIES(SIM_LEAVES, 50),
     [PH_BREAK_HANDED_OVER] = HISTORIES(SIM_STATES | SIM_LEAVES, 50),
+    [PH_BREAK_LEAVERS_VOTES] = TEST(VOTES, leavers_that_time_out_with_children_leave_a_quorum),
     [PH_BREAK_NO_ANSWER] = TEST(NO_PLACE, a_leaver_whose_strategy_fails_passes_its_states_on),
     [PH_BREAK_GUIDED_DRAINED] = TEST(NO_PLACE, a_guided_child_starts_on_its_drained_node),
     [PH_BREAK_AFTER_STOP] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),

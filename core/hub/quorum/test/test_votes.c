@@ -230,6 +230,96 @@ static void a_leaver_that_cannot_finish_loses_its_vote(void **state) {
   }
 }
 
+enum { SHORT_STOP_MS = 1500, DEAF_CHILDREN = 30 };
+
+static hs *with_voters(int nodes, uint64_t shutdown_timeout) {
+  hs *s = hs_new(43);
+  s->config.shutdown_timeout = shutdown_timeout;
+  hs_strategy(s, PH_PARTITION_TOLERANCE,
+              "majority_quorum initial_cluster_size=3 forget_leavers=true");
+  hs_form(s, nodes);
+  hs_ms(s, 20000);
+  hs_start_all(s, 0, 0, SIDES_CHILDREN, "ok");
+  hs_mark(s);
+  return s;
+}
+
+/* They ignore the signal to end, so the stop of their node takes all of its time. */
+static void start_deaf_children(hs *s) {
+  s->shutdown = "infinity";
+  hs_start_all(s, 0, SIDES_CHILDREN, DEAF_CHILDREN, "deaf");
+}
+
+static hs *with_short_stops(int nodes) {
+  hs *s = with_voters(nodes, SHORT_STOP_MS);
+  start_deaf_children(s);
+  return s;
+}
+
+static void add_newcomer(hs *s) {
+  hs_add(s);
+  assert_true(hs_until(s, hs_formed, NULL, 5000));
+}
+
+/* The first `leavers` nodes stop at once. The children then have to run on `survivors`. */
+static void stop_together(hs *s, int leavers, unsigned survivors) {
+  for (int i = 0; i < leavers; i++) hs_leave(s, i);
+  for (int i = 0; i < leavers; i++) assert_true(hs_until(s, sides_has_stopped, &i, 30000));
+  hs_ms(s, 30000);
+  sides_expect(s, survivors);
+  sides_once_at_most(s);
+  end(s);
+}
+
+static void leavers_that_time_out_with_children_leave_a_quorum(void **state) {
+  (void)state;
+  for (int nodes = 4; nodes <= 5; nodes++) {
+    hs *s = with_short_stops(nodes);
+    /* No vote can change between the end of the children and the exit. */
+    for (int a = 0; a < nodes; a++)
+      for (int b = 0; b < a; b++) ph_memnet_delay(s->net, a, b, 100000, 100000);
+    nodes == 4 ? stop_together(s, 2, 12) : stop_together(s, 4, 16);
+  }
+}
+
+static void leavers_that_time_out_beside_a_newcomer_leave_a_quorum(void **state) {
+  (void)state;
+  for (int leavers = 2; leavers <= 3; leavers++) {
+    hs *s = with_short_stops(3);
+    add_newcomer(s);
+    stop_together(s, leavers, 15u >> leavers << leavers);
+  }
+}
+
+/* Without the newcomer's vote, the removal of the leaver would cost the quorum. With it, the list
+ * cannot change until any lease from before the newcomer's start has expired. */
+static void a_leaver_beside_a_lost_voter_leaves_a_quorum(void **state) {
+  (void)state;
+  hs *s = with_voters(3, 12000);
+  start_deaf_children(s);
+  hs_crash(s, 2);
+  hs_ms(s, 30000);
+  add_newcomer(s);
+  stop_together(s, 1, 10);
+}
+
+/* A cluster is stopped, and one node gets the order later than the others. */
+static void the_last_voter_stays_for_the_children_of_other_leavers(void **state) {
+  (void)state;
+  hs *s = with_voters(3, 10000);
+  s->n[2].lacks = HS_KIND('d');
+  start_deaf_children(s);
+  for (int i = 0; i < 2; i++) hs_leave(s, i);
+  hs_ms(s, 1000);
+  hs_leave(s, 2);
+  hs_ms(s, 7000);
+  for (int i = 0; i < 2; i++) {
+    assert_false(s->n[i].stopped);
+    assert_false(ph_hub_partitioned(s->n[i].hub));
+  }
+  end(s);
+}
+
 static void a_leaver_waits_for_a_vote_that_the_quorum_needs(void **state) {
   (void)state;
   hs *s = grow(36, 2, "majority_quorum");
@@ -688,6 +778,10 @@ int main(void) {
       cmocka_unit_test(a_node_that_loses_the_leader_knows_the_others_from_its_file),
       cmocka_unit_test(leavers_count_unless_they_are_forgotten),
       cmocka_unit_test(a_leaver_that_cannot_finish_loses_its_vote),
+      cmocka_unit_test(leavers_that_time_out_with_children_leave_a_quorum),
+      cmocka_unit_test(leavers_that_time_out_beside_a_newcomer_leave_a_quorum),
+      cmocka_unit_test(a_leaver_beside_a_lost_voter_leaves_a_quorum),
+      cmocka_unit_test(the_last_voter_stays_for_the_children_of_other_leavers),
       cmocka_unit_test(a_leaver_waits_for_a_vote_that_the_quorum_needs),
       cmocka_unit_test(a_rolling_restart_uses_up_no_votes),
       cmocka_unit_test(a_rolling_restart_under_new_names_costs_no_quorum),
