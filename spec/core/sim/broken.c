@@ -10,6 +10,7 @@
 #define ROSTER   "core/hub/durable/test/test_roster"
 #define FOUNDING "core/hub/durable/test/test_founding"
 #define OPERATOR "core/hub/durable/test/test_operator"
+#define OBSERVER "core/hub/durable/test/test_observers"
 #define BACKUP   "core/hub/durable/test/test_backup"
 #define IMPORTS  "core/hub/durable/test/test_imports"
 #define LOSSES   "core/hub/durable/test/test_losses"
@@ -218,6 +219,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_HEAL_IN_MEMORY] =
         TEST(FOUNDING, without_a_storage_the_younger_of_two_established_clusters_gives_way),
     [PH_BREAK_CHOICE] = TEST(FOUNDING, a_restarted_node_returns_to_its_own_of_two_clusters),
+    [PH_BREAK_LIVE_RIVAL] =
+        TEST(OBSERVER, a_paused_observer_follows_a_cluster_that_has_replaced_its_own),
     [PH_BREAK_CLONE] = TEST(OPERATOR, a_copy_of_a_running_members_storage_is_marked),
     [PH_BREAK_BACKUP_ROSTER] = TEST(BACKUP, an_emptied_and_an_outdated_node_are_not_current),
     [PH_BREAK_BACKUP_VOTERS] = TEST(BACKUP, the_snapshots_overlap_every_majority),

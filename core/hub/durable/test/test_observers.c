@@ -157,6 +157,40 @@ static void an_observer_follows_a_cluster_that_gives_way(void **state) {
   sc_free(s);
 }
 
+/* The resumed observer still has the members of the former cluster when the new one greets it. */
+static void a_paused_observer_follows_a_cluster_that_has_replaced_its_own(void **state) {
+  (void)state;
+  for (int has_new_names = 0; has_new_names < 2; has_new_names++) {
+    sc *s = sc_apart(4, SC_TWO_OF_THREE, SC_MEMORY);
+    for (int node = 0; node < 4; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
+    reconnect(s, "01|23");
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, FIRST_COUNT);
+    s->w->config.observes = true;
+    assert_int_equal(hs_add_alone(s->w), OBSERVER);
+    s->w->config.observes = false;
+    reconnect(s, "014|23");
+    assert_int_equal(sc_read(s, OBSERVER, SC_PATIENCE_MS), FIRST_COUNT);
+
+    hs_pause(s->w, OBSERVER, true);
+    for (int node = 0; node < 2; node++) hs_cut(s->w, node, OBSERVER, true);
+    for (int node = 0; node < 2; node++) hs_hub_free(s->w, node);
+    for (int node = 0; node < 2 && !has_new_names; node++) hs_hub(s->w, node);
+    hs_ms(s->w, SC_SILENCE_MS);
+    int first = has_new_names ? 2 : 0;
+    sc_start(s, first);
+    sc_count_to(s, first, 0, SECOND_COUNT);
+    hs_ms(s->w, SC_SILENCE_MS);
+
+    hs_pause(s->w, OBSERVER, false);
+    for (int node = first; node < first + 2; node++) hs_cut(s->w, node, OBSERVER, false);
+    hs_join(s->w, first, OBSERVER);
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(sc_read(s, OBSERVER, SC_PATIENCE_MS), SECOND_COUNT);
+    sc_free(s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_observer_without_members_reports_that_it_cannot_forget),
@@ -165,6 +199,7 @@ int main(void) {
       cmocka_unit_test(an_observer_follows_a_cluster_that_is_founded_anew),
       cmocka_unit_test(an_observer_waits_until_a_restarted_node_has_entered_a_cluster),
       cmocka_unit_test(an_observer_follows_a_cluster_that_gives_way),
+      cmocka_unit_test(a_paused_observer_follows_a_cluster_that_has_replaced_its_own),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
