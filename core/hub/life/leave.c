@@ -168,10 +168,7 @@ static bool has_left(ph_hub *h) {
   uint64_t now = ph_now(h->env);
   bool apart = h->life.stage == PH_APART;
   if (h->life.stage == PH_WORKS || (apart && !h->life.stops)) return false;
-  if (now >= h->life.stop_deadline) {
-    ph__mail_pass_on(h); /* whatever has held up the leave must not cost other children's mail */
-    return true;
-  }
+  if (now >= h->life.stop_deadline) return true;
   if (h->life.stops) limit_requests(h);
   if (!ph_list_empty(&h->events.noted)) return false;
   if (apart) return ph__ops_done(h); /* it has nothing to hand over */
@@ -260,8 +257,10 @@ static void warn_of_remaining_states(ph_hub *h) {
 bool ph__leave_done(ph_hub *h) {
   if (!has_left(h) || !is_stored(h) || (h->life.stops && !ph__durable_leaves(h))) return false;
   h->life.stored.flush = 0;
-  if (ph_now(h->env) >= h->life.stop_deadline)
+  if (ph_now(h->env) >= h->life.stop_deadline) {
+    ph__mail_pass_on(h); /* whatever has held up the leave must not cost other children's mail */
     ph_logf(h->env, PH_LOG_WARN, "hub %s: not everything could be handed over in time", h->id);
+  }
   warn_of_dropped_states(h);
   warn_of_only_copies(h);
   warn_of_remaining_states(h);
