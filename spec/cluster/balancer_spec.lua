@@ -50,7 +50,9 @@ describe("the load balancer", function()
     eventually(function()
       for _, node in ipairs(c) do -- all know the same
         local score = scores(node)
-        if not (score[c[2].name] > 40 and score[c[1].name] < 25 and score[c[3].name] < 25) then return false end
+        -- Waiting for the CPU counts as load, so on a busy machine the idle nodes score up to 40.
+        local busy, idle = score[c[2].name], math.max(score[c[1].name], score[c[3].name])
+        if busy <= 40 or busy - idle <= 25 then return false, ("busy: %.0f, idle: %.0f"):format(busy, idle) end
       end
       return true
     end, 30000)
