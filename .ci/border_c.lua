@@ -16,10 +16,11 @@ border.CORE_SUPPORT = [[
   hub/children/durable.c hub/children/ending.c hub/children/last_callback.c hub/children/once.c hub/children/pin.c
   hub/children/rows.c hub/children/sleep.c hub/children/unattended.c hub/durable/blockage.c
   hub/durable/database/claim.c hub/durable/database/session.h hub/durable/store/copy.c hub/durable/store/eviction.c
-  hub/durable/store/store.h hub/durable/value/keyed.h hub/find/scan.c hub/host/fields.h hub/host/rows.h
-  hub/life/trial_function.c hub/mail/after_stop.c hub/mail/offer.c hub/members/uptime.h hub/moves/depart.c
-  hub/requests/remove.c hub/requests/restart.c hub/requests/stop.c hub/storage/backup.c hub/storage/export.c
-  hub/strategies/linearizable.c proc/link.c proc/proc.h storage/keys/key_index.h storage/keys/sealing.h
+  hub/durable/store/store.h hub/durable/value/keyed.h hub/find/scan.c hub/host/fields.h hub/host/once.h
+  hub/host/rows.h hub/life/trial_function.c hub/mail/after_stop.c hub/mail/offer.c hub/members/uptime.h
+  hub/moves/depart.c hub/requests/remove.c hub/requests/restart.c hub/requests/stop.c hub/storage/backup.c
+  hub/storage/export.c hub/strategies/linearizable.c proc/link.c proc/proc.h storage/keys/key_index.h
+  storage/keys/sealing.h
 ]]
 
 return border
