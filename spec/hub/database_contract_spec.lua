@@ -159,6 +159,12 @@ local function examples(connect)
     assert.same({ "x" }, a:read { LIST })
   end)
 
+  it("numbers the rows of a load by the request's operations, also when it opens a session", function()
+    a:start "x"
+    local rows = exchange(db, WRITE, b.id, 0, { { CLAIM, "absent" }, { CLAIM, "x", m = AND_LOAD } })
+    assert.same({ 2, "spec" }, { rows[2][1], rows[2][6] })
+  end)
+
   it("tells the holder that a stop has waited for its deletion", function()
     a:start "x"
     b:write { STOP, "x" }
