@@ -15,8 +15,8 @@ static const char needs_quorum[] =
 const char *lph_once_refuses_hub(lph_ctx *ctx, ph_hub *h) {
   if (!lph_once_is_registered()) return LPH_NO_APP;
   if (!ph_rt_started(ctx->rt) || ph_hub_is_linearizable(h)) return NULL;
-  if (!ctx->waives_quorum) return needs_quorum;
-  ctx->has_waived_quorum = true;
+  if (ctx->quorum_check == LPH_QUORUM_REQUIRED) return needs_quorum;
+  ctx->quorum_check = LPH_QUORUM_WAIVER_USED;
   return NULL;
 }
 
@@ -25,9 +25,9 @@ const char *lph_once_refuses_hub(lph_ctx *ctx, ph_hub *h) {
 static int waive_quorum(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   if (!ctx->simulated) return luaL_error(L, "only a simulated node can waive the quorum");
-  ctx->waives_quorum = lua_toboolean(L, 1);
-  lua_pushstring(L, ctx->has_waived_quorum ? needs_quorum : NULL);
-  ctx->has_waived_quorum = false;
+  bool was_used = ctx->quorum_check == LPH_QUORUM_WAIVER_USED;
+  ctx->quorum_check = lua_toboolean(L, 1) ? LPH_QUORUM_WAIVED : LPH_QUORUM_REQUIRED;
+  lua_pushstring(L, was_used ? needs_quorum : NULL);
   return 1;
 }
 
