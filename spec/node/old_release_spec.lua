@@ -22,15 +22,15 @@ describe("phub status", function()
 end)
 
 describe("the command, at a node that is too old,", function()
-  local REFUSAL = " runs a phub older than 0.9.0; upgrade it, or use its own command"
+  local REFUSAL = " runs a phub older than 0.10.0; upgrade it, or use its own command"
   local function answering(answer) return { node = "old@host", ask = function() return answer end } end
 
   it("shows no status, unlike at later releases", function()
     local complain = stub(require "phub.command.base.print", "complain")
     finally(function() complain:revert() end)
-    assert.equal(1, require "phub.command.status".run({}, answering { node = "old@host", version = "0.8.0" }))
+    assert.equal(1, require "phub.command.status".run({}, answering { node = "old@host", version = "0.9.0" }))
     assert.matches("old@host" .. REFUSAL, complain.calls[1].refs[1], 1, true)
-    for _, version in ipairs { "0.9.0", "0.10.1", "1.0.0" } do
+    for _, version in ipairs { "0.10.0", "0.11.1", "1.0.0" } do
       assert.truthy(require "phub.command.base.link".read_status(answering { version = version }, 0))
     end
   end)

@@ -9,6 +9,10 @@ local release = {}
 ---@type phub.release
 release.V0_10 = 10
 
+--- The first release after commit 9185e2a9.
+---@type phub.release
+release.V0_11 = 11
+
 --- True if a reachable member or observer of the hub runs a release before `since`. Such a node may still join later.
 ---@type fun(hub: string, since: phub.release): boolean
 release.has_members_before = core.has_members_before

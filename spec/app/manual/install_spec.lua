@@ -199,10 +199,10 @@ describe("phub is installed", function()
   end)
 
   it("by `luarocks make` with the rockspec of the release, and carried to other machines as a binary rock", function()
-    luarocks "--tree ~/release make rockspec/phub-0.10.0-1.rockspec"
+    luarocks "--tree ~/release make rockspec/phub-0.11.0-1.rockspec"
     runs_from "release"
     luarocks("--tree ~/release pack phub", "program")
-    luarocks("--tree ~/binary install ./phub-0.10.0-1.*.rock", "program")
+    luarocks("--tree ~/binary install ./phub-0.11.0-1.*.rock", "program")
     runs_from "binary"
   end)
 
@@ -228,9 +228,9 @@ describe("a rockspec", function()
   end
 
   it("of a release is that of the tree, but for the version, which is phub's", function()
-    local tree, release = load_rockspec "scm", load_rockspec "0.10.0"
-    assert.equal("phub 0.10.0", require("phub")._VERSION)
-    assert.equal("0.10.0-1", release.version)
+    local tree, release = load_rockspec "scm", load_rockspec "0.11.0"
+    assert.equal("phub 0.11.0", require("phub")._VERSION)
+    assert.equal("0.11.0-1", release.version)
     release.version = tree.version
     assert.same(tree, release)
   end)

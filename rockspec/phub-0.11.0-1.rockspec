@@ -5,7 +5,7 @@ local clone = ("").dump(function() end):match "(/%C*)/rockspec/" or ""
 
 rockspec_format = "3.0"
 package = "phub"
-version = "0.10.0-1"
+version = "0.11.0-1"
 source = {
   url = "git+file://" .. clone .. "/.",
   dir = ".",

@@ -3,7 +3,7 @@
 local clone = ("").dump(function() end):match "(/%C*)/rockspec/" or ""
 
 package = "phub-client"
-version = "0.10.0-1"
+version = "0.11.0-1"
 source = {
   url = "git+file://" .. clone .. "/.",
   dir = ".",
