@@ -81,13 +81,12 @@ static int fail(lua_State *L, const char *code, const char *message) {
 
 static const char null_rule_key = 0;
 
-/* See lua/phub/app/once/replay/json_nulls.lua. */
-static bool keeps_nulls(lph_ctx *ctx, lua_State *L, bool is_decoding) {
+/* The rule `json_nulls` of lua/phub/app/once/replay/rules.lua. */
+static bool keeps_nulls(lph_ctx *ctx, lua_State *L) {
   bool keeps = true;
+  if (!lph_is_journalled(ctx)) return true;
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &null_rule_key) == LUA_TFUNCTION) {
-    lua_pushboolean(L, is_decoding);
-    lua_pushboolean(L, lph_is_journalled(ctx));
-    lua_call(L, 2, 1);
+    lua_call(L, 0, 1);
     keeps = lua_toboolean(L, -1);
   }
   lua_pop(L, 1);
@@ -120,11 +119,10 @@ static int set_nulls(lua_State *L) {
 
 /* ---- Decoding */
 
-/* Pops what lph_json_read has pushed above the value. Only a valid text gets here, because the rule
- * may close the cluster to the previous release. */
+/* Pops what lph_json_read has pushed above the value. */
 static void remember_nulls(lph_ctx *ctx, lua_State *L) {
   int pairs = lua_gettop(L);
-  bool keeps = !lua_isnil(L, pairs) && keeps_nulls(ctx, L, true);
+  bool keeps = !lua_isnil(L, pairs) && keeps_nulls(ctx, L);
   lua_Integer count = keeps ? (lua_Integer)lua_rawlen(L, pairs) : 0;
   for (lua_Integer i = 1; i < count; i += 2) {
     lua_rawgeti(L, pairs, i);
@@ -167,7 +165,7 @@ static int refuse_nul(lua_State *L, const char *text, const char *nul) {
 /* An empty object takes 3 bytes of text, and 300 of memory. */
 static lua_Integer default_max_values(const lph_ctx *ctx, size_t text_size) {
   enum { AT_LEAST = 1 << 20, BYTES_PER_VALUE = 8 };
-  if (lph_has_old_rules(ctx)) return LUA_MAXINTEGER;
+  if (!lph_has_stable_values(ctx)) return LUA_MAXINTEGER;
   lua_Integer by_size = (lua_Integer)(text_size / BYTES_PER_VALUE);
   return by_size > AT_LEAST ? by_size : AT_LEAST;
 }
@@ -223,13 +221,13 @@ static int push_text(lua_State *L, bool is_public) {
   lua_settop(L, 1);
   lua_pushvalue(L, 1);
   int err = lph_json_write(ctx, L, &w);
-  if (w.has_nulls && lph_is_journalled(ctx) && !keeps_nulls(ctx, L, false)) {
+  if (w.has_nulls && !keeps_nulls(ctx, L)) {
     w.drops_nulls = true;
     lua_settop(L, 1);
     err = lph_json_write(ctx, L, &w);
   }
   if (err) return lph_error(L, err, "value%s: %s", repair_utf8(w.path), w.problem);
-  bool needs_old_text = w.has_floats && lph_has_old_rules(ctx);
+  bool needs_old_text = w.has_floats && !lph_has_stable_values(ctx);
   if (needs_old_text && !push_old_text(L, lua_tostring(L, -1), lua_rawlen(L, -1)))
     return lph_raise(L, PH_ENOMEM, NULL);
   if (!w.has_hidden) return 1;
@@ -285,7 +283,7 @@ static const luaL_Reg functions[] = {{"json_decode", decode},
  * is computed, because the replay of a run of 0.9.0 has to write what that release wrote. */
 static int index_metatable(lua_State *L) {
   bool is_label = lua_type(L, 2) == LUA_TSTRING && strcmp(lua_tostring(L, 2), "__jsontype") == 0;
-  if (!is_label || lph_has_rules_of_0_9(lph_of(L))) return 0;
+  if (!is_label || !lph_has_json_labels(lph_of(L))) return 0;
   lua_pushliteral(L, "object");
   return 1;
 }

@@ -296,7 +296,7 @@ static bool is_array(lph_ctx *ctx, lua_State *L, int idx, int kind) {
     }
     if (key > highest) highest = key;
   }
-  if (count == 0 && kind == LPH_KIND_JSON_DECODED) return lph_has_old_rules(ctx);
+  if (count == 0 && kind == LPH_KIND_JSON_DECODED) return !lph_has_stable_values(ctx);
   return count == highest;
 }
 

@@ -66,7 +66,7 @@ static inline bool lph_is_reader(const lph_ctx *ctx) {
 /* True if `next` and `table.sort` have to give the same results on every node. */
 static inline bool lph_is_ordered(const lph_ctx *ctx) {
   if (!ctx->has_once || ctx->closing) return false;
-  return lph_is_journalled(ctx) ? !ctx->cur->proc->old_rules : lph_is_reader(ctx);
+  return lph_is_journalled(ctx) ? !ctx->cur->proc->old_values : lph_is_reader(ctx);
 }
 
 static inline int lph_intercept(lua_State *L, const char *name, lua_CFunction f) {

@@ -49,7 +49,7 @@ static bool equals_nulls(lph_ctx *ctx, lua_State *L, ph_reader *r, ph_token *hea
 /* Decoded JSON objects are marked by the width of their map's header, where that is possible. */
 static int packed_kind(const lph_ctx *ctx, int kind, const ph_token *header) {
   bool can_mark = header->type == PH_T_MAP ? header->len <= LPH_MAX_DECODED_PAIRS
-                                           : !header->len && !lph_has_old_rules(ctx);
+                                           : !header->len && lph_has_stable_values(ctx);
   return kind == LPH_KIND_JSON_DECODED && !can_mark ? LPH_KIND_PLAIN : kind;
 }
 

@@ -91,7 +91,7 @@ static int foreign_kind(const lph_ctx *ctx, lua_State *L, int idx) {
   lua_pop(L, 1);
   int kind = is_marked ? LPH_KIND_PLAIN : kind_by_labels(L);
   lua_pop(L, 1);
-  return kind == LPH_KIND_JSON_DECODED && lph_has_rules_of_0_9(ctx) ? LPH_KIND_PLAIN : kind;
+  return kind == LPH_KIND_JSON_DECODED && !lph_has_json_labels(ctx) ? LPH_KIND_PLAIN : kind;
 }
 
 int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx) {
@@ -322,7 +322,8 @@ static int put_map_header(packer *pk, size_t at, uint32_t n, bool is_decoded) {
   enum { FIXMAP = 0x80, MOST_FIXED = 15, EMPTY_ARRAY = 0x90, LONGEST = 5 };
   ph_buf *out = pk->out;
   if (out->oom) return PH_ENOMEM;
-  if (n == 0 && lph_has_old_rules(pk->ctx)) is_decoded = false; /* a replay compares messages */
+  if (n == 0 && !lph_has_stable_values(pk->ctx))
+    is_decoded = false; /* a replay compares messages */
   if (!is_decoded && n <= MOST_FIXED) {
     ph_buf_at(out)[at] = n ? (uint8_t)(FIXMAP | n) : EMPTY_ARRAY;
     return 0;

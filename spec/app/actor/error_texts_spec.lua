@@ -1,5 +1,6 @@
 -- A task may pass the text of an error on, and its replay has to get the same text.
 local deployed_task = require "spec.app.support.deployed_task"
+local old_rules = require "spec.app.support.old_rules"
 
 local BODY = [[
   local json = require "phub.json"
@@ -18,10 +19,8 @@ local BODY = [[
 local AS_0_9 = [[
   require "phub.core".show_values()
   require "phub.core".set_error_quoting(nil)
-  require "phub.app.once.replay.rules".of = function() return 9 end
-]]
+]] .. old_rules.code(9)
 local DEV = 'require "phub.core".show_values()'
-local BESIDE_0_9 = 'require "phub.internal.release".expects_members_before = function() return true end'
 
 local function quotes(text) return select(2, text:gsub("sesame", "")) end
 
@@ -29,7 +28,7 @@ describe("the text of an error", function()
   for name, case in pairs {
     ["has no data, also in a replay"] = { quotes = 0 },
     ["stays as it was in a run that 0.9.0 has begun"] = { first = AS_0_9, quotes = 7 },
-    ["is that of 0.9.0 while a node of that release may replay the run"] = { first = BESIDE_0_9, quotes = 7 },
+    ["is that of 0.9.0 in a run that follows the rules of that release"] = { first = old_rules.code(9), quotes = 7 },
     ["stays without data in a replay with --dev"] = { second = DEV, quotes = 0 },
   } do
     it(name, function()

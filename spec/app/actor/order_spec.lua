@@ -233,7 +233,7 @@ describe("a method whose journal has the version of 0.3.0", function()
         (pcall(actor.cancel, "note", json.null)) }
     end }
     assert.same({ { 0, 1 }, "[0.1,0.30000000000000004,{}]", true }, s:call("p", "script"))
-    s.node:run(function() require "phub.app.once.replay.journal".version = function() return 2 end end)
+    s.node:run(function() require "spec.app.support.old_rules".follow(3) end)
     assert.same({ { 1, 0 }, "[0.10000000000000001,0.30000000000000004,[]]", false }, s:call("p", "script"))
   end)
 
@@ -245,7 +245,7 @@ describe("a method whose journal has the version of 0.3.0", function()
       return values.pack({ emptied }, "message") == values.pack({ {} }, "message")
     end }
     assert.is_false(s:call("p", "script"))
-    s.node:run(function() require "phub.app.once.replay.journal".version = function() return 2 end end)
+    s.node:run(function() require "spec.app.support.old_rules".follow(3) end)
     assert.is_true(s:call("p", "script"))
   end)
 end)

@@ -43,7 +43,7 @@ local function observe()
 end
 
 local function write_journals_of_0_4()
-  require "phub.app.once.replay.journal".version = function() return 3 end
+  require "spec.app.support.old_rules".follow(4)
 end
 
 local function start_cluster(options)

@@ -1,6 +1,7 @@
 -- Tables from JSON libraries, in calls with keys and in tasks.
 local phub = require "phub"
 local deployed_task = require "spec.app.support.deployed_task"
+local old_rules = require "spec.app.support.old_rules"
 local testing = require "phub.testing"
 
 local function setup()
@@ -35,12 +36,11 @@ describe("an empty object in a task", function()
     sleep(10 * MINUTE)
     send "end"
   ]]
-  local BESIDE_0_9 = 'require "phub.internal.release".expects_members_before = function() return true end'
 
   for name, case in pairs {
     ["stays one"] = { text = "{}{}" },
-    ["is what 0.9.0 makes of it, to the end of a run that such a node might have replayed"] = {
-      members = BESIDE_0_9, text = "[][]",
+    ["is what 0.9.0 makes of it, to the end of a run that follows the rules of that release"] = {
+      members = old_rules.code(9), text = "[][]",
     },
   } do
     it(name, function()

@@ -319,13 +319,7 @@ end)
 describe("a journal that 0.2.0 has begun", function()
   it("has no entries for starts and stops, also in its replay", function()
     local c <close> = once.placed(function(code)
-      local journal, put = require "phub.app.once.replay.journal", core.once_record
-      local records_requests = journal.records_requests
-      function journal.records_requests(instance) return once.node.commit and records_requests(instance) end
-      function core.once_record(pid, name, value)
-        if name == "J" and value then value.version = nil end
-        put(pid, name, value)
-      end
+      require "spec.app.support.old_rules".follow(2)
       function code.open()
         phub.start_child("h", once.spec "new")
         once.call("b", "add", 1)

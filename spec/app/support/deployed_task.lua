@@ -1,5 +1,6 @@
 -- One task on one simulated node, whose code a spec replaces. `send "x"` in that code is an effect that the spec sees.
 local actor = require "phub.actor"
+local old_rules = require "spec.app.support.old_rules"
 local testing = require "phub.testing"
 
 local deployed_task = {}
@@ -20,7 +21,7 @@ function Job.tasks.run(job) %s end
 %s
 ]]
 
-local OLD_JOURNALS = 'require "phub.app.once.replay.journal".version = function() return 3 end '
+local OLD_JOURNALS = old_rules.code(4)
 
 local Task = {}
 Task.__index = Task

@@ -24,7 +24,6 @@ local readers = require "phub.app.actor.readers"
 local recent_errors = require "phub.app.operator.recent_errors"
 local records = require "phub.app.actor.state.records"
 local registry = require "phub.app.actor.base.registry"
-local release = require "phub.internal.release"
 local schedules = require "phub.app.actor.timers.schedules"
 local room = require "phub.app.actor.timers.room"
 local rows = require "phub.app.actor.state.rows"
@@ -53,12 +52,12 @@ end
 local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
 
 -- A refusal that has changed nothing must not create an actor, or anybody could fill the storage with such requests.
--- An event is no change, although it makes a record. 0.9.0 keeps changes only after an effect.
+-- An event is no change, although it makes a record.
 local function survives_refusal(instance, data)
   local def, has_effect, has_timer = instance.def, once.effects()
   local has_rows = instance.transaction and instance.transaction:has_writes()
   local has_changed = has_timer or has_rows or instance.task_changes or not is_default(def, data)
-  if has_changed then return has_effect or once.has_rules_of(release.V0_10) end
+  if has_changed then return has_effect or once.has_rule "kept_first_changes" end
   return has_effect and (def.creators or instance.records) ~= nil
 end
 

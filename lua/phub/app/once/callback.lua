@@ -120,7 +120,7 @@ local function attempt(self, run, value)
   if self.ended or self.saved_by ~= "callback" then prepare_first(self, run) end
   local before = host.is_rehearsed and rehearsal.is_enabled() and self:pack_state()
   host.run_began(self.state, run, value, self.id)
-  core.once_begin_order((run.version or 0) < 3, rules.are_of_0_9(self, run))
+  core.once_begin_order(run.rules.stable_values, run.rules.json_labels)
   core.once_intercept(true)
   local reply, state = call_module(self, run.message, value)
   core.once_intercept(false)
@@ -161,7 +161,7 @@ end
 ---@param by_id? boolean  the message was sent to the child's id, so the next instance will not get it again by itself
 ---@return table?
 function callback.run(self, message, value, caller, by_id)
-  local run = runs.new(message, caller, by_id, journal.version(self))
+  local run = runs.new(message, caller, by_id, rules.for_run(self))
   self:enter("running", run)
   local tapped = taps.begin and taps.begin(message, value)
   local ok, result, has_changed = xpcall(attempt, as_reason, self, run, value)

@@ -26,7 +26,6 @@ local key_order = require "phub.app.once.replay.key_order"
 local lives = require "phub.app.once.base.lives"
 local markers = require "phub.app.once.replay.markers"
 local journal = require "phub.app.once.replay.journal"
-local json_nulls = require "phub.app.once.replay.json_nulls"
 local mistakes = require "phub.app.once.replay.mistakes"
 local notes = require "phub.app.once.replay.notes"
 local origins = require "phub.app.once.base.origins"
@@ -48,7 +47,7 @@ local once = {}
 
 core.once_set_key_order(key_order.current, unordered_loops.note)
 core.set_error_quoting(error_quoting.current)
-core.json_set_null_rule(json_nulls.are_kept)
+core.json_set_null_rule(function() return rules.apply "json_nulls" end)
 core.set_catch_observer(caught.add)
 server_state.check_caller = intercept.get_state
 
@@ -110,7 +109,7 @@ once.result = values.result
 
 once.server = notes.server
 once.is_journalled = notes.is_journalled
-once.has_rules_of = rules.apply
+once.has_rule = rules.apply
 once.is_caught_error = caught.is_error
 once.effects = notes.effects
 once.may_refuse = notes.may_refuse

@@ -30,7 +30,7 @@ local transactions = {}
 ---@field store phub.rows.store
 ---@field rules phub.rows.rules
 ---@field may_refuse fun(): boolean  false once a refusal would suspend the actor
----@field shares_room? fun(): boolean  false under the rules of 0.9.0, where `keep` drops only a collection's own rows
+---@field shares_room? fun(): boolean  false without the rule shared_room, where `keep` drops only a collection's own rows
 ---@field collections table<string, phub.rows.collection>  those that the method has used
 ---@field count integer  of all collections
 ---@field bytes integer

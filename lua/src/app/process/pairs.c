@@ -437,13 +437,13 @@ static int next(lua_State *L) {
 
 /* ---- Installation */
 
-/* begin_order(has_old_rules, has_rules_of_0_9), before each attempt at a callback */
+/* begin_order(has_stable_values, has_json_labels), before each attempt at a callback */
 static int begin_order(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_proc *lp = ctx->cur->proc;
   if (!lp || !lp->has_records) return luaL_error(L, "the caller is no durable server");
-  lp->old_rules = lua_toboolean(L, 1);
-  lp->rules_0_9 = lua_toboolean(L, 2);
+  lp->old_values = !lua_toboolean(L, 1);
+  lp->old_labels = !lua_toboolean(L, 2);
   lph_slot_drop(ctx, rare_of(ctx)->cursors);
   rare_of(ctx)->cursors = 0;
   return 0;
@@ -467,8 +467,8 @@ static int set_key_order(lua_State *L) {
   return 0;
 }
 
-static int has_old_rules(lua_State *L) {
-  lua_pushboolean(L, lph_has_old_rules(lph_get(L)));
+static int has_stable_values(lua_State *L) {
+  lua_pushboolean(L, lph_has_stable_values(lph_get(L)));
   return 1;
 }
 
@@ -500,7 +500,7 @@ static void replace_next(lph_ctx *ctx, lua_State *L, int globals) {
 void lph_pairs_open(lph_ctx *ctx, lua_State *L) {
   static const luaL_Reg functions[] = {{"once_begin_order", begin_order},
                                        {"once_begin_reader", begin_reader},
-                                       {"once_has_old_rules", has_old_rules},
+                                       {"once_has_stable_values", has_stable_values},
                                        {"once_set_key_order", set_key_order},
                                        {NULL, NULL}};
   luaL_checkstack(L, 8, NULL);

@@ -5,7 +5,6 @@ local once = require "phub.app.once"
 local refusal = require "phub.internal.refusal"
 local refusal_log = require "phub.internal.refusal_log"
 local registry = require "phub.app.actor.base.registry"
-local release = require "phub.internal.release"
 
 local messages = { PING = "phub.ping", DROP_HISTORY = "phub.drop_history", NO_ACTOR = { reason = "no_actor" } }
 
@@ -47,7 +46,7 @@ end
 ---@return phub.actor.reply
 ---@return any cause
 local function reply_to_false(reason, details)
-  if not once.has_rules_of(release.V0_10) then return { false } end
+  if not once.has_rule "false_refusals" then return { false } end
   if errors.is(reason) then return messages.reply(nil, reason) end
   if once.is_caught_error(reason) then return { reason = "failed" }, reason end
   if type(reason) == "string" then return { reason = reason, details = details } end

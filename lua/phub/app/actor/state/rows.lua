@@ -4,7 +4,6 @@ local core = require "phub.core"
 local format = require "phub.app.rows.format"
 local mistakes = require "phub.app.actor.base.mistakes"
 local once = require "phub.app.once"
-local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
 local stores = require "phub.app.rows.store"
 local transactions = require "phub.app.rows.transaction"
@@ -12,7 +11,7 @@ local transactions = require "phub.app.rows.transaction"
 local rows = {}
 
 local MAX_LIST = 1000
-local LIST_OF_0_9 = 100 -- rows, without first or last
+local CUT_LIST = 100 -- rows, without the rule whole_lists
 
 --- An ordered map inside the actor whose method is running.
 ---@class phub.actor.collection
@@ -48,7 +47,7 @@ local function check_declared(def, name)
     format.is_collection(name) and name or "messages")
 end
 
-local function shares_room() return once.has_rules_of(release.V0_10) end
+local function shares_room() return once.has_rule "shared_room" end
 
 -- A replay skips a step, so a step may only read.
 ---@return phub.rows.transaction, phub.rows.collection
@@ -134,9 +133,9 @@ function Collection:list(range)
   mistakes.check_options("list", range, RANGE)
   if range.first and range.last then mistakes.raise "list: give either first or last" end
   local count = collection.tally.count
-  local is_cut = count > LIST_OF_0_9 and not (range.first or range.last or once.has_rules_of(release.V0_10))
+  local is_cut = count > CUT_LIST and not (range.first or range.last or once.has_rule "whole_lists")
   return transaction:list(collection, { from = format.key(range.from), below = format.key(range.below),
-    first = range.first or is_cut and LIST_OF_0_9 or count, last = range.last })
+    first = range.first or is_cut and CUT_LIST or count, last = range.last })
 end
 
 ---@return integer

@@ -2,7 +2,6 @@
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 local once = require "phub.app.once"
-local release = require "phub.internal.release"
 local schedules = require "phub.app.actor.timers.schedules"
 local slots = require "phub.app.actor.timers.slots"
 local transactions = require "phub.app.rows.transaction"
@@ -51,7 +50,7 @@ end
 ---@param instance phub.actor.instance
 ---@param name string
 function room.check(instance, name)
-  local is_refused = not fits(instance, name) and once.may_refuse() and once.has_rules_of(release.V0_10)
+  local is_refused = not fits(instance, name) and once.may_refuse() and once.has_rule "limited_timers"
   if not once.recall_of_timers(is_refused) then return end
   error(errors.new("refused", FULL, { reason = "too_large", details = FULL }), 0)
 end

@@ -1,20 +1,14 @@
 -- A call may have a schedule and a single timer at once. The schedule has the call's name. So has a single timer, unless
 -- it has met a schedule: then it has the second name, until it fires.
---
--- 0.9.0 cannot read a second name. Under its rules the schedule and the single timer replace each other.
 local core = require "phub.core"
 local once = require "phub.app.once"
-local registry = require "phub.app.actor.base.registry"
-local release = require "phub.internal.release"
 local schedules = require "phub.app.actor.timers.schedules"
 local timer_names = require "phub.app.actor.timers.timer_names"
 
 local slots = {}
 
 ---@return boolean
-local function allows_both()
-  return once.has_rules_of(release.V0_10) and release.require(registry.HUB, release.V0_10)
-end
+local function allows_both() return once.has_rule "second_timers" end
 
 --- The name under which a single timer of this call is set.
 ---@param name string

@@ -35,7 +35,7 @@ local function write(value)
   if kind == "string" then return '"' .. value:gsub('[\0-\31"%%\127-\255]', ESCAPES) .. '"' end
   if kind == "number" and value == value then return ("%q"):format(math.tointeger(value) or value) end
   if kind == "boolean" or kind == "nil" then return tostring(value) end
-  if value == core.json_null and not core.once_has_old_rules() then return "null" end
+  if value == core.json_null and core.once_has_stable_values() then return "null" end
   if kind ~= "table" then error("strings, numbers, booleans or tables expected, got " .. tostring(value), 0) end
   local fields, letters_of = {}, {}
   for key, field in core.unordered_next, value do
@@ -101,7 +101,7 @@ end
 ---@param note? string
 ---@return phub.actor.message
 function timer_names.decode(name, note)
-  local letters = (not core.once_has_old_rules() and note or ""):gsub(TRACED, ""):gsub("^.*;", "")
+  local letters = (core.once_has_stable_values() and note or ""):gsub(TRACED, ""):gsub("^.*;", "")
   local next_letter = letters:gmatch("(.)(" .. NULLS .. ")")
   if name:sub(-#SECOND) == SECOND then name = name:sub(1, -#SECOND - 1) end
   local method, at = name:match "^([^(]*)()"

@@ -43,7 +43,7 @@ local runs = {}
 ---@field caller? phub.ref  who waits for the answer to an envelope
 ---@field by_id? boolean  the message was sent to the child's id, so the next instance will not get it again by itself
 ---@field origin? phub.once.origin  of its calls and casts
----@field version? integer  of the journal's rules: see journal.version
+---@field rules phub.once.rules  see replay/rules.lua
 ---@field began_at number  process.now() at the start of this attempt
 ---@field step_at? number  process.now() at the start of its latest step
 ---@field entries phub.once.entry[]  those that this attempt has made
@@ -86,8 +86,8 @@ local runs = {}
 ---@field recent_sleeps? integer  its durable sleeps since the latest action
 ---@field generator? integer  the position of math.random
 ---@field drawing? phub.once.drawing
----@field noted_sleeps? integer  in version 3: how many sleeps the journal has before the run's latest call or step
----@field sleep_log? phub.once.sleep_log  in version 4
+---@field noted_sleeps? integer  without logged_sleeps: the journal's sleeps before the latest call or step
+---@field sleep_log? phub.once.sleep_log  with logged_sleeps
 ---@field skipped? integer  sleeps that the journal lacks, since the entry `skipped_after`
 ---@field skipped_after? integer
 ---@field contrast? phub.once.contrast  of a divergence
@@ -155,11 +155,11 @@ end
 ---@param message phub.once.input
 ---@param caller? phub.ref
 ---@param by_id? boolean
----@param version? integer
+---@param rules phub.once.rules
 ---@return phub.once.run
-function runs.new(message, caller, by_id, version)
+function runs.new(message, caller, by_id, rules)
   return setmetatable({ phase = "executing", is_marked = false, message = message, caller = caller, by_id = by_id,
-    version = version, began_at = core.now(), outcome = false }, Unmarked)
+    rules = rules, began_at = core.now(), outcome = false }, Unmarked)
 end
 
 --- Performs a transition.

@@ -13,7 +13,7 @@ local values = {}
 ---@field is_fenced? true  of a read for actor.wait: see lua/phub/app/actor/readers.lua
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field patch? phub.once.patch  of a step, since 0.10.0: what its function has changed
----@field changes? phub.once.changes  instead, by the rules of 0.9.0: the fields of the state that it has changed
+---@field changes? phub.once.changes  instead, without the rule step_patches: the fields of the state that it has changed
 ---@field row_changes? phub.once.row_changes  of a step: the same for rows
 ---@field caught? string[]  of a step, since 0.10.0: the errors in its results or patch that its function has caught
 ---@field failed? true  of a start or stop: it has failed for some child

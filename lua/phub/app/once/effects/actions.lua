@@ -12,9 +12,7 @@ local notes = require "phub.app.once.replay.notes"
 local outbox = require "phub.app.once.delivery.outbox"
 local patches = require "phub.app.once.replay.patches"
 local rehearsal = require "phub.app.once.replay.rehearsal"
-local release = require "phub.internal.release"
 local retries = require "phub.app.once.replay.retries"
-local rules = require "phub.app.once.replay.rules"
 local shutdown = require "phub.app.once.base.shutdown"
 local snapshots = require "phub.app.once.replay.snapshots"
 local stable_ids = require "phub.app.once.replay.stable_ids"
@@ -34,7 +32,7 @@ function actions.commit_journal(self, run)
 end
 
 local function note_time(run, entry)
-  if run.version == 4 then entry.at = core.wall() end
+  if run.rules.recorded_times then entry.at = core.wall() end
 end
 
 -- ---- Casts and calls
@@ -268,7 +266,7 @@ end
 local function take_reading(self, run, entry, fn)
   local is_first = not self.journal
   local is_added = journal.is_retracing(self, run)
-  if is_added and run.version == 4 then fn = read_in_the_past(fn) end
+  if is_added and run.rules.recorded_times then fn = read_in_the_past(fn) end
   entry.outcome = run_step(run, fn)
   if not is_added then journal.write(self, run) end
   if is_first then actions.commit_journal(self, run) end
@@ -277,7 +275,7 @@ end
 
 ---@return fun(outcome: phub.once.outcome): phub.error?  for after the step
 local function watch(self, run, fn)
-  if rules.of(self, run) < release.V0_10 then return changes.watch(self) end
+  if not run.rules.step_patches then return changes.watch(self) end
   local snapshot = snapshots.take(self, fn)
   return function(outcome) return patches.record(self, snapshot, outcome) end
 end

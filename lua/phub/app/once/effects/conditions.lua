@@ -101,7 +101,7 @@ end
 ---@return phub.once.outcome
 local function conclude(self, run, number, verdict)
   local entry = run.entries[number]
-  if run.version == 4 then entry.at = core.wall() end
+  if run.rules.recorded_times then entry.at = core.wall() end
   if verdict.error then
     journal.amend_last(run, "outcome", { error = verdict.error })
     return { error = verdict.error }

@@ -8,15 +8,12 @@ local core = require "phub.app.core"
 local dry = require "phub.app.once.base.dry"
 local due_times = require "phub.app.once.replay.due_times"
 local inbox = require "phub.app.once.delivery.inbox"
-local journal = require "phub.app.once.replay.journal"
 local mistakes = require "phub.app.once.replay.mistakes"
 local notes = require "phub.app.once.replay.notes"
 local passive = require "phub.app.once.base.passive"
 local program = require "phub.internal.program"
 local reads = require "phub.app.once.replay.reads"
 local rehearsal = require "phub.app.once.replay.rehearsal"
-local release = require "phub.internal.release"
-local rules = require "phub.app.once.replay.rules"
 local succession = require "phub.app.once.delivery.succession"
 local timers = require "phub.app.once.effects.timers"
 local values = require "phub.app.once.base.values"
@@ -301,7 +298,7 @@ function intercept.effect(act, ...)
     reads.keep(self, run)
     if coroutine.isyieldable() then actions.commit_journal(self, run) end
   end
-  if core.once_instance(core.self()) then core.once_set_respawned(self and rules.apply(release.V0_10)) end
+  if core.once_instance(core.self()) then core.once_set_respawned(run and run.rules.refused_repetitions) end
   return blame_caller(pcall(act, ...))
 end
 
@@ -310,7 +307,7 @@ local function request(kind, is_single, act, hub, children, options)
   local self, run = current()
   local hub_id, ids = name_of(hub), requests.ids_of(kind, is_single and { children } or children)
   local is_valid = hub_id and (options == nil or type(options) == "table")
-  if not (self and ids and ids[1] and is_valid and coroutine.isyieldable() and journal.records_requests(self)) then
+  if not (self and run and run.rules.recorded_starts and ids and ids[1] and is_valid and coroutine.isyieldable()) then
     return intercept.effect(act, hub, children, options)
   end
   local described = { kind = kind, hub = hub_id, ids = ids, options = options or NO_OPTIONS,
@@ -360,7 +357,7 @@ function intercept.sleep(sleep, ms)
   local self, run = current()
   if ms < 0 then
     if not has_durable_sleeps() then return sleep(ms) end -- raises
-    if not run or run.version ~= 4 then return end -- 0.4.0 has given such a sleep no number
+    if not (run and run.rules.logged_sleeps) then return end
     ms = 0
   end
   if not self or not run then return sleep(ms) end

@@ -6,8 +6,6 @@ local backpressure = require "phub.app.once.delivery.backpressure"
 local core = require "phub.app.core"
 local notes = require "phub.app.once.replay.notes"
 local rehearsal = require "phub.app.once.replay.rehearsal"
-local release = require "phub.internal.release"
-local rules = require "phub.app.once.replay.rules"
 local stable_ids = require "phub.app.once.replay.stable_ids"
 
 local timers = {}
@@ -58,7 +56,7 @@ end
 ---@param name string
 ---@return number
 local function recall_time_left(self, run, ms, name)
-  if self.host.hides_time_left or rules.of(self, run) < release.V0_10 then return ms end
+  if self.host.hides_time_left or not run.rules.recalled_cancels then return ms end
   local counts = run.cancel_counts or {}
   local count = (counts[name] or 0) + 1
   counts[name] = count
@@ -79,7 +77,7 @@ end
 ---@param timer phub.ref
 ---@return number|false
 function timers.cancel_message(self, run, cancel, timer)
-  if rules.of(self, run) < release.V0_10 then return cancel(timer) end
+  if not run.rules.recalled_cancels then return cancel(timer) end
   local count = (run.message_cancels or 0) + 1
   run.message_cancels = count
   local results = notes.get(run, "cancels") or {}

@@ -12,8 +12,6 @@ local journal = require "phub.app.once.replay.journal"
 local patches = require "phub.app.once.replay.patches"
 local program = require "phub.internal.program"
 local rehearsal = require "phub.app.once.replay.rehearsal"
-local release = require "phub.internal.release"
-local rules = require "phub.app.once.replay.rules"
 local snapshots = require "phub.app.once.replay.snapshots"
 local transaction_ids = require "phub.app.once.effects.transaction_ids"
 local values = require "phub.app.once.base.values"
@@ -41,7 +39,7 @@ local CHANGED = "%s: the function of a transaction has changed %s, but may run r
 function Step:call(fn, argument)
   local undo = changes.guard(self.instance)
   local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(self.instance, self.run, fn)
-  local has_patch = rules.of(self.instance, self.run) >= release.V0_10
+  local has_patch = self.run.rules.step_patches
   self.snapshot = self.snapshot or has_patch and snapshots.take(self.instance, fn) or nil
   local _ <close> = contexts.enter { kind = "transaction", subject = self }
   local results = table.pack(pcall(fn, argument))

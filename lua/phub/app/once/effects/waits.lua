@@ -30,7 +30,7 @@ end
 -- Returns true if a cancel has interrupted the sleep, now or in an earlier attempt.
 -- The journal adds sleeps up, so they must not overlap: future.resume does not return meanwhile.
 local function sleep(self, run, ms)
-  local sleeps = run.version == 4 and logged_sleeps or noted_sleeps
+  local sleeps = run.rules.logged_sleeps and logged_sleeps or noted_sleeps
   core.hold_callers(true)
   local is_interrupted = sleeps.sleep(self, run, ms)
   core.hold_callers(false)

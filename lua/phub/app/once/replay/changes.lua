@@ -1,5 +1,5 @@
 -- The top-level fields that a step's function changes, in the state and in the rows that the method has got, by value.
--- Runs with the rules of 0.9.0 record these instead of a patch (patches.lua), and an SQL transaction must change none.
+-- Runs without the rule step_patches record these instead of a patch, and an SQL transaction must change none.
 local core = require "phub.core"
 
 local changes = {}

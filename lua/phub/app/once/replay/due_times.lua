@@ -79,7 +79,7 @@ end
 function due_times.keep(self, run)
   if self.journal.sleeps then
     keep_logged(self, run)
-  elseif run.version == 3 then
+  elseif not run.rules.logged_sleeps then
     keep_noted(self, run)
   end
 end

@@ -1,11 +1,9 @@
 -- Decides whether the errors of a run quote wrong values, for lua/src/values/describe.c, which asks at each error.
 --
--- Those of 0.9.0 do. A run may pass such a text to a call or a request, so it keeps the form that it has seen first.
+-- A run may pass such a text to a call or a request, so it keeps the form that it has seen first.
 -- The decision is a note on the run's message, so a replay finds it.
 local core = require "phub.core"
 local notes = require "phub.app.once.replay.notes"
-local release = require "phub.internal.release"
-local rules = require "phub.app.once.replay.rules"
 
 local error_quoting = {}
 
@@ -15,10 +13,7 @@ function error_quoting.current(shows_values)
   local self = core.once_instance(core.self())
   local run = self and self.run
   if not run or run.phase == "stepping" then return shows_values end
-  local function decide()
-    local has_old_rules = rules.of(self, run) < release.V0_10
-    return (shows_values or has_old_rules) and "quoted" or "plain"
-  end
+  local function decide() return (shows_values or not run.rules.plain_errors) and "quoted" or "plain" end
   return notes.of_message(self, run, "errors", decide) == "quoted"
 end
 

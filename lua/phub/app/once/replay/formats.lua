@@ -1,16 +1,16 @@
 -- Recognises records that a later release has written. Their child is suspended, and the records stay as they are.
 --
 -- A later release may add fields, and records with a new first letter, which this one ignores. For any other change it
--- raises the version of the journal, or gives the record a field `version`.
+-- raises the version of the journal or the release of its rules, or gives the record a field `version`.
 local core = require "phub.core"
 local instances = require "phub.app.once.base.instance"
+local rules = require "phub.app.once.replay.rules"
 local values = require "phub.app.once.base.values"
 
 local formats = {}
 
 local next = core.unordered_next
 
-local JOURNAL_VERSIONS = { [2] = true, [3] = true, [4] = true }
 local UNKNOWN = "%s, which phub %s cannot read. Run the newer release that has written it"
 
 ---@class phub.once.record_format
@@ -66,9 +66,8 @@ function formats.unreadable_journal(records)
   local head = records[instances.JOURNAL][""]
   local fields = type(head) == "table" and head or {}
   local problem = find_unknown(ENTRY, records)
-  if fields.version and not JOURNAL_VERSIONS[fields.version] then
-    problem = UNKNOWN:format("its journal has the unknown version " .. core.text(fields.version), core.version)
-  end
+  local _, unknown = rules.of_journal(fields)
+  if unknown then problem = UNKNOWN:format("its journal has " .. unknown, core.version) end
   local has_message = type(fields.message) == "table" and type(fields.message.body) == "string"
   if not has_message then
     return placeholder(problem or UNKNOWN:format("its journal has an unknown version", core.version))

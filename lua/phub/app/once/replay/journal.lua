@@ -40,7 +40,7 @@ local journal = {}
 
 ---@class phub.once.head
 ---@field message phub.once.input
----@field version? 2|3|4  the rules that the callback runs by: see journal.version. Absent if 0.2.0 has begun the journal
+---@field version? 2|3|4  see rules.lua. Absent if 0.2.0 has begun the journal
 ---@field error? string  why the callback is suspended
 ---@field place? string  the program's line of the last error, since 0.5.0
 ---@field attempts? integer
@@ -81,21 +81,6 @@ end
 
 local function recorded(self) return self.journal and self.journal.entries or NONE end
 
---- The version of the rules for a run that begins now. A callback follows them from its first line, before it has a journal.
---- With 2, starts and stops are entries. With 3, `next`, `table.sort` and JSON behave as in 0.4.0. With 4, sleeps and
---- times have records.
----@param self phub.once.instance
----@return integer?
-function journal.version(self)
-  if self.journal then return self.journal.head.version end
-  return self.exactly_once and 4 or 2
-end
-
---- True if the journal has, or would have, entries for starts and stops.
----@param self phub.once.instance
----@return boolean
-function journal.records_requests(self) return not self.journal or self.journal.head.version ~= nil end
-
 -- Later code may read the time at which the callback began. See notes.time.
 local function note_beginning(run)
   local notes = run.message.notes or {}
@@ -105,9 +90,9 @@ end
 
 --- The wall time that the head of the run's journal has, or will have, as its beginning. It is the same in each replay.
 ---@param run phub.once.run
----@return integer?  nil under the rules before version 4
+---@return integer?  nil without the rule recorded_times
 function journal.beginning(run)
-  if run.version ~= 4 then return nil end
+  if not run.rules.recorded_times then return nil end
   note_beginning(run)
   return run.message.notes[0]
 end
@@ -120,10 +105,9 @@ function journal.begin(self, run)
   if not run.message.body then
     error(core.error("too_large", "the message of this callback is too large to be saved"), 0)
   end
-  if run.version == 4 then note_beginning(run) end
-  rules.of(self, run) -- a journal without that note is one of an earlier release
+  if run.rules.recorded_times then note_beginning(run) end
   if run.message.timer then run.message.due = core.once_saved_due(self.pid, run.message.timer) end
-  self.journal = { head = { message = run.message, version = run.version }, entries = {} }
+  self.journal = { head = rules.new_head(self, run), entries = {} }
   self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
 end
 
@@ -323,7 +307,7 @@ local function consume(run, old)
   end
 end
 
--- In version 3, sleeps are numbered through the whole run. A deploy that adds or removes one must not shift later ones.
+-- Noted sleeps are numbered through the whole run. A deploy that adds or removes one must not shift later ones.
 local function correct_sleep_count(run)
   local notes = (run.entries[entries.last_wait(run)] or run.message).notes
   run.noted_sleeps = notes and notes.sleep and notes.sleep.number or run.noted_sleeps
@@ -333,7 +317,7 @@ local function correct_sleep_count(run)
 end
 
 local function add(self, run, entry)
-  local has_noted_sleeps = run.version == 3 and self.host.has_durable_sleeps
+  local has_noted_sleeps = not run.rules.logged_sleeps and self.host.has_durable_sleeps
   if has_noted_sleeps and entries.is_wait(entry) then correct_sleep_count(run) end
   if entries.is_action(entry) then run.actions = (run.actions or 0) + 1 end
   run:add("entries", entry)

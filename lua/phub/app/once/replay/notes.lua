@@ -3,7 +3,7 @@
 --
 -- The time and the seed are notes on records that the journal has anyway: on the message, or on the latest call or step.
 -- So they cost no commit and are no effect, and a replay may read them more or less often than the first attempt did.
--- Since version 4, each call, step and sleep has its time, also if the callback has not read it.
+-- With the rule recorded_times, each call, step and sleep has its time, also if the callback has not read it.
 local core = require "phub.core"
 local draws = require "phub.app.once.replay.draws"
 local entries = require "phub.app.once.replay.entries"
@@ -145,7 +145,7 @@ function notes.time()
   local self, run = current()
   if run:is_in_on_line() then return run.time end
   local sleeps = run.sleeps or 0
-  if run.version == 4 then
+  if run.rules.recorded_times then
     run.time = recorded_time(self, run)
   elseif run.timed_at ~= run.waits + sleeps then
     run.time = math.max(run.time or 0, recall(self, run, last_wait(run), sleeps, core.wall))

@@ -8,7 +8,6 @@ local entries = require "phub.app.once.replay.entries"
 local errors = require "phub.internal.error"
 local module_values = require "phub.app.once.replay.module_values"
 local program = require "phub.internal.program"
-local rules = require "phub.app.once.replay.rules"
 local runs = require "phub.app.once.base.run"
 
 local rehearsal = {}
@@ -169,11 +168,11 @@ function rehearsal.stop(run, difference)
 end
 
 local function run_again(self, first, packed, call)
-  local run = runs.new(first.message, first.caller, first.by_id, first.version)
+  local run = runs.new(first.message, first.caller, first.by_id, first.rules)
   run.origin = first.origin
   run.rehearses = first
   self.run = run
-  core.once_begin_order((run.version or 0) < 3, rules.are_of_0_9(self, first))
+  core.once_begin_order(run.rules.stable_values, run.rules.json_labels)
   core.once_intercept(true)
   local ok, reply = pcall(call, self, first.message, core.once_unpack(first.message.body))
   core.once_intercept(false)

@@ -11,8 +11,6 @@
 local core = require "phub.app.core"
 local instances = require "phub.app.once.base.instance"
 local notes = require "phub.app.once.replay.notes"
-local release = require "phub.internal.release"
-local rules = require "phub.app.once.replay.rules"
 local values = require "phub.app.once.base.values"
 
 local stable_ids = {}
@@ -63,7 +61,7 @@ end
 ---@return string?
 function stable_ids.cause_of(self, run)
   local message = run.message
-  if not (message.sender or message.timer) or rules.of(self, run) < release.V0_10 then return nil end
+  if not (message.sender or message.timer) or not run.rules.stable_ids then return nil end
   if message.sender then return derived_part(message.from.call) end
   if run.is_task then return self.id end
   local cause = notes.of_message(self, run, "cause", cause_of_timer)
