@@ -26,11 +26,13 @@ end
 ---@return integer  the last seed that has been played
 local function play_batch(first, last)
   local folder <close> = workspace.new()
-  local player = assert(io.popen(("ulimit -c 0; ulimit -t %d; exec %s %s %d %d %s 2>&1"):format(
-    CPU_SECONDS, quote(arg[-1]), quote(PLAYER), first, last, quote(folder.path))))
+  local errors = folder.path .. "/stderr" -- in the pipe, a crash's message would continue a line that it has cut off
+  local player = assert(io.popen(("ulimit -c 0; ulimit -t %d; exec %s %s %d %d %s 2>%s"):format(
+    CPU_SECONDS, quote(arg[-1]), quote(PLAYER), first, last, quote(folder.path), quote(errors))))
   local seed, ledger, failure, output = first, nil, nil, {}
-  for line in player:lines() do
+  for line in player:lines "L" do
     local kind, text = report.parse(line)
+    line = line:gsub("\n$", "")
     if settings.is_traced then print(line) end
     if kind == "seed" then
       seed = tonumber(text)
@@ -49,6 +51,10 @@ local function play_batch(first, last)
     end
   end
   local ok, how, status = player:close()
+  for line in io.lines(errors) do
+    if settings.is_traced then print(line) end
+    table.insert(output, line)
+  end
   table.insert(output, 1, ("a node crashes or spins (%s %d)"):format(how, status))
   if not ok then conclude(seed, table.concat(output, "\n")) end
   return seed

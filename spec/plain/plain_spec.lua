@@ -80,6 +80,21 @@ describe("the generator of plain programs", function()
     assert.same({}, unused)
   end)
 
+  it("reports the seed and the message of a crash that has cut a line off", function()
+    local folder <close> = require "spec.support.workspace".new()
+    assert(io.open(folder.path .. "/player.lua", "w")):write [[
+      io.write("seed 0.0 test 7\nnote 1.0 n1 sta"):flush()
+      io.stderr:write "overflow\n"
+      os.exit(3)
+    ]]:close()
+    local main = os_process.lua('arg = { [-1] = ..., [0] = select(2, ...) }; dofile "spec/plain/main.lua"', {
+      args = { os_process.interpreter(), folder.path .. "/main.lua" },
+      env = { PHUB_SPEC_SEED = "7", PHUB_SPEC_SEEDS = "1" },
+    })
+    assert.same({ code = 1 }, main:wait())
+    assert.matches("FAILED seed 7: a node crashes or spins %(exit 3%).*overflow", main.out)
+  end)
+
   it("replays a seed exactly, although it has been played after another", function()
     local function play(first)
       local folder <close> = require "spec.support.workspace".new()

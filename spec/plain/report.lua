@@ -13,9 +13,10 @@ end
 
 local function write(kind, text) io.write(("%s %.1f %s %s\n"):format(kind, clock(), source, text)) end
 
----@return string? kind
+---@param line string  with its newline, unless a crash has cut it off
+---@return string? kind  nil for such a line, and for other output
 ---@return string text
-function report.parse(line) return line:match "^(%l+) [%d.]+ %S+ (.*)" end
+function report.parse(line) return line:match "^(%l+) [%d.]+ %S+ (.*)\n$" end
 
 function report.show(value)
   if type(value) == "function" then return "fn" end
