@@ -26,7 +26,7 @@ static int core_outer_turn(lua_State *L) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1)); /* not lph_get: this is the turn */
   lph_check_fork(L, ctx);
   lph_refuse_if_simulated(L, ctx, "phub.turn");
-  if (ctx->driving || ctx->cur != &ctx->main_task)
+  if (!lph_may_drive(ctx))
     return luaL_error(L, "phub.turn: phub's loop runs already, and a process cannot turn it");
   ctx->ran = true;
   ctx->exit_member.is_turned = true;

@@ -217,6 +217,11 @@ void lph_close(lph_task *t) {
   lph_ctx *ctx = t->ctx;
   cut_off(t);
   if (ctx->closing) return;
+  if (t->state == LPH_RUNNING || t->state == LPH_CLOSING) {
+    PH_ASSERTF(ctx->exits_in_task, "a process is released while its coroutine is on the stack");
+    t->spoiled = true; /* os.exit never returns to it */
+    return;
+  }
   if (t->kind == LPH_T_FOREIGN && has_caller(t)) return; /* it finds its ticket void, and raises */
   if (t->kind == LPH_T_FOREIGN) anchor(t);
   lph_task_becomes(t, LPH_CLOSING);

@@ -380,7 +380,6 @@ static bool accepts(lua_State *L, lph_task *t, ph_msg *m) {
   if (status != LUA_OK && lph_exiting(ctx)) lua_error(L);
   bool yes = status != LUA_OK || lua_toboolean(L, -1);
   lua_pop(L, 1);
-  if (!cur->proc->p) return false; /* the main chunk's has ended, and t with it */
   if (!yes && !gone && t->taken == cur->proc->p->taken) t->scan = m;
   return yes;
 }
@@ -391,9 +390,9 @@ static int wake_next(lua_State *L) {
   PH_EACH(lph_task, t, lp->foreign, list) {
     if (t->state != LPH_LOOPED_RECEIVING) continue;
     for (ph_msg *m; (m = next_message(lp, t));) {
-      bool yes = accepts(L, t, m);
-      if (yes) ph_wake(&t->w, 0, NULL);
-      if (yes || !lp->p) return 0;
+      if (!accepts(L, t, m)) continue;
+      ph_wake(&t->w, 0, NULL);
+      return 0;
     }
   }
   return 0;

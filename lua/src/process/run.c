@@ -235,6 +235,7 @@ static int ending_gc(lua_State *L) {
   /* os.exit in a process has interrupted the loop, which cannot go on. */
   if (ends) say_if_not_run(ctx);
   if (!ends || ctx->driving || !needs_leaver(ctx)) return 0;
+  ctx->exits_in_task = ctx->cur != &ctx->main_task;
   ctx->cur = &ctx->main_task;
   ctx->driving = L;
   ctx->exit_member.is_turned = false;
@@ -397,8 +398,7 @@ static int core_run(lua_State *L) {
   if (lua_gettop(L) == 0) lph_advise(L, "run_has_no_arguments", 0);
   if (lua_gettop(L) == 1 && lua_isnil(L, 1))
     luaL_argerror(L, 1, "function expected, got nil; to only serve processes, pass no argument");
-  if (ctx->driving || ctx->cur != &ctx->main_task)
-    return luaL_error(L, "phub.run: the loop runs already");
+  if (!lph_may_drive(ctx)) return luaL_error(L, "phub.run: the loop runs already");
   lph_main_check(ctx, L);
   ctx->run_over = false;
   ctx->run_n = 0;

@@ -1,6 +1,7 @@
 /* Plain processes, and work in the name of other processes. */
 #include <string.h>
 
+#include "proc/inspect.h"
 #include "process/async.h"
 #include "process/gate.h"
 #include "process/handover.h"
@@ -237,17 +238,26 @@ static bool in_init(const ph_proc *p) {
   return p->bh == &lph_server_bh && ((const lph_proc *)p->data)->phase == LPH_G_INIT;
 }
 
+/* Ends p now, or in its next turn if its code is on the stack. The next start may want its names,
+ * so those are free at once. */
+static void kill_now(ph_proc *p) {
+  ph_bytes *killed = ph_reason_get(p->sys, PH_REASON_KILLED);
+  if (!p->running) {
+    ph_exit(p, killed);
+    return;
+  }
+  for (ph_key name; ph_name_at(p, 0, &name);) (void)!ph_unregister(p->sys, name.p, name.n);
+  if (!p->killed) p->killed = ph_bytes_ref(killed);
+  ph_ready(p);
+}
+
 /* A start that gives no process leaves none behind. */
 static void end_made(const lph_task *t) {
   lph_ctx *ctx = t->ctx;
-  ph_bytes *killed = ph_reason_get(ctx->sys, PH_REASON_KILLED);
   for (const lph_made *m = t->made; m; m = m->next) {
     ph_proc *p = ph_proc_find(ctx->sys, m->pid);
     if (!p || p->parent || !(m->linked || in_init(p))) continue;
-    if (!p->running)
-      ph_exit(p, killed); /* now: the next start may want its names */
-    else if (!p->killed)
-      p->killed = ph_bytes_ref(killed);
+    kill_now(p);
   }
 }
 
@@ -338,8 +348,12 @@ void lph_start_abandon(lph_task *t) {
 }
 
 void lph_go_on(lph_task *t) {
-  if (t->kind == LPH_T_START)
+  if (t->kind == LPH_T_START) {
     (void)start_run(t);
-  else
-    lph_extra_go_on(t);
+    return;
+  }
+  ph_proc *p = t->proc ? t->proc->p : NULL;
+  bool was_running = lph_enter_process(p);
+  lph_extra_go_on(t);
+  lph_leave_process(p, was_running);
 }

@@ -772,9 +772,11 @@ int lph_server_init(lph_proc *lp, lua_State *L, ph_bytes **reason) {
     return 0;
   }
   t->hold = !lph_can_wait(L, ctx);
+  bool was_running = lph_enter_process(lp->p);
   lph_outcome o = lph_resume(t, L);
   t->hold = false;
   int rc = after_init(lp, o, reason);
+  lph_leave_process(lp->p, was_running);
   if (rc < 0) ph_exit(lp->p, *reason);
   return rc;
 }
