@@ -347,6 +347,13 @@ static void right(maker *m, ph_buf *b, char kind, uint8_t x) {
     ph_w_array(b, 1 + PH_UPTIME_PACES);
     for (int i = 0; i <= PH_UPTIME_PACES; i++) ph_w_uint(b, x);
     break;
+  case 'V': /* id, spec, metadata, since */
+    ph_w_array(b, 4);
+    child_id(b, x);
+    spec_of(b, x);
+    ph_w_nil(b);
+    ph_w_uint(b, x);
+    break;
   case 'B':
     ph_w_bin(b, (uint8_t[PH_BUCKETS / 8]){x}, PH_BUCKETS / 8);
     break;

@@ -81,6 +81,7 @@ static bool is_a(const ph_token *t, char letter) {
   case 'Z':
   case 'T':
   case 'U':
+  case 'V':
     return t->type == PH_T_ARRAY;
   default:
     return t->type == PH_T_UINT || letter == 'v';
