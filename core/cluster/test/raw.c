@@ -86,12 +86,13 @@ int raw_open(const raw *r) {
   return count;
 }
 
-void raw_hello_of(te *t, ph_buf *out, const char *name, uint64_t incarnation, uint64_t features) {
+static void write_hello(te *t, ph_buf *out, const char *name, uint64_t incarnation,
+                        uint64_t features, bool has_encrypts) {
   uint8_t nonce[32];
   ph_buf b;
   ph_buf_init(&b, &t->env);
   for (int i = 0; i < 32; i++) nonce[i] = (uint8_t)te_random64(t);
-  ph_w_array(&b, 13);
+  ph_w_array(&b, has_encrypts ? 13 : 12);
   ph_w_uint(&b, PH_M_HELLO);
   ph_w_cstr(&b, "PHUB");
   ph_w_uint(&b, 1);
@@ -104,9 +105,17 @@ void raw_hello_of(te *t, ph_buf *out, const char *name, uint64_t incarnation, ui
   ph_w_uint(&b, 1000000);
   ph_w_bool(&b, false);
   ph_w_bool(&b, false);
-  ph_w_bool(&b, false);
+  if (has_encrypts) ph_w_bool(&b, false);
   assert_int_equal(ph_frame_write(out, PH_FRAME_CONTROL, ph_buf_at(&b), ph_buf_size(&b)), 0);
   ph_buf_deinit(&b);
+}
+
+void raw_hello_of(te *t, ph_buf *out, const char *name, uint64_t incarnation, uint64_t features) {
+  write_hello(t, out, name, incarnation, features, true);
+}
+
+void raw_hello_of_0_9(te *t, ph_buf *out, const char *name, uint64_t incarnation) {
+  write_hello(t, out, name, incarnation, PH_FEATURES_OWN, false);
 }
 
 void raw_hello(te *t, ph_buf *out, const char *name, uint64_t incarnation) {

@@ -31,5 +31,6 @@ int raw_open(const raw *r); /* how many connections are open */
 /* a HELLO frame of this name, as a node of this release writes it; or with these feature bits */
 void raw_hello(te *t, ph_buf *out, const char *name, uint64_t incarnation);
 void raw_hello_of(te *t, ph_buf *out, const char *name, uint64_t incarnation, uint64_t features);
+void raw_hello_of_0_9(te *t, ph_buf *out, const char *name, uint64_t incarnation);
 
 #endif

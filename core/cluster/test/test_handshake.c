@@ -177,16 +177,17 @@ static void another_version(void **state) {
   free(r);
 }
 
-/* Its HELLO has the feature bits of b189b09. */
-static void a_node_that_is_too_old_is_refused_and_logged_once(void **state) {
-  (void)state;
+static void expect_too_old(bool is_0_9) {
   sim s;
   ph_buf b;
   sim_init(&s, 17);
   sim_add(&s);
   raw *r = raw_new(&s, true);
   ph_buf_init(&b, &s.te.env);
-  raw_hello_of(&s.te, &b, "old@sim", 5, PH_FEATURES_REQUIRED & ~32);
+  if (is_0_9)
+    raw_hello_of_0_9(&s.te, &b, "old@sim", 5);
+  else
+    raw_hello_of(&s.te, &b, "old@sim", 5, PH_FEATURES_REQUIRED & ~32); /* as b189b09 */
   raw_conn *c = raw_dial(r, 0);
   raw_write(c, ph_buf_at(&b), ph_buf_size(&b));
   sim_ms(&s, 10);
@@ -194,7 +195,8 @@ static void a_node_that_is_too_old_is_refused_and_logged_once(void **state) {
   assert_int_equal(c->got_n, sizeof reject);
   assert_memory_equal(c->got, reject, sizeof reject);
   assert_false(c->open);
-  assert_non_null(strstr(s.n[0].last_warning, "old@sim: its release of phub is older than 0."));
+  assert_non_null(strstr(s.n[0].last_warning,
+                         "old@sim: its release of phub is older than " PH_RELEASED_VERSION));
   sim_join(&s, 0, r->host); /* and now as its client */
   sim_connect(&s, 0, 1, r->host, 1000);
   sim_ms(&s, 5);
@@ -206,6 +208,12 @@ static void a_node_that_is_too_old_is_refused_and_logged_once(void **state) {
   ph_buf_deinit(&b);
   sim_end(&s);
   free(r);
+}
+
+static void a_node_that_is_too_old_is_refused_and_logged_once(void **state) {
+  (void)state;
+  expect_too_old(false);
+  expect_too_old(true);
 }
 
 /* ---- strangers ---- */
