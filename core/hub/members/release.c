@@ -3,8 +3,7 @@
 #include "hub/internal.h"
 
 uint64_t ph_hub_oldest_admitted(const ph_hub *h) {
-  uint64_t required = h->members.required_release;
-  return required > PH_RELEASE_OLDEST ? required : PH_RELEASE_OLDEST;
+  return h->members.required_release;
 }
 
 bool ph_hub_has_members_before(const ph_hub *h, uint64_t release) {
