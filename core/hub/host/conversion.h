@@ -28,7 +28,7 @@ void ph_hub_trust_holders(ph_hub *h, const char *id, size_t len);
  *
  * The errors are: PH_EALREADY: it is durable. PH_EAGAIN: the child starts, ends or moves, another
  * node has it, or its register is not open yet. PH_EPARTITIONED, PH_ENOMEM. With the reason in
- * *why: PH_ESPEC, PH_EINCOMPATIBLE, PH_ENOTSUP. */
+ * *why: PH_ESPEC, PH_EINCOMPATIBLE. */
 
 /* The child, if ph_child_convert is worth a try. *server is its gen_server, or 0. */
 int ph_hub_find_convertible(ph_hub *h, const char *id, size_t len, ph_child **c, ph_pid *server,

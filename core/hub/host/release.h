@@ -1,6 +1,6 @@
 /* Gates for rolling upgrades: which releases of phub do the other nodes of a hub run?
  *
- * A gate names the release that introduced its feature, such as PH_RELEASE_0_10, and never
+ * A gate names the release that introduced its feature, such as PH_RELEASE_0_11, and never
  * PH_RELEASE. So it keeps its meaning in the next release, and can be found and deleted then.
  * Observers count like members. Nodes that are down or unreachable do not count. */
 #ifndef PH_HUB_RELEASE_H

@@ -38,7 +38,7 @@ typedef struct ph_listings {
   bool was_complete;    /* ph__listings_are_complete in the last turn */
   bool did_apply;       /* ph__listings_apply when the rows were last compared */
   bool has_changed;     /* the rows have yet to be compared with the table */
-  uint64_t assumed_in;  /* the view in which the lists of older members were last assumed */
+  uint64_t reviewed_in; /* the view for which review_at was set */
   uint64_t review_at;   /* when entries that only absent nodes have lose their force; 0: not due */
 } ph_listings;
 
@@ -59,7 +59,7 @@ void ph__listings_prune(ph_hub *h);
 ph_static *ph__entry_in_force(const ph_hub *h, const ph_row *r); /* NULL: no node lists the child */
 /* True if this hub has the listing of every member that could have sent one by now. */
 bool ph__listings_are_complete(const ph_hub *h);
-/* True if listings decide about static children. Nodes of 0.9.0 neither tell nor obey them. */
+/* True if listings decide about static children. */
 bool ph__listings_apply(const ph_hub *h);
 bool ph__is_unlisted(const ph_hub *h, ph_key id); /* Listings apply, and none has this child. */
 /* True if this live child is static, and is about to end as far as this node can tell yet. */

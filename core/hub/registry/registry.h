@@ -188,7 +188,7 @@ typedef struct ph_pass { /* what a fact PASSED is part of */
   ph_fact fact;
   ph_bytes *reason;    /* this node's own: why the child could not be started here; may be NULL */
   bool restore_failed; /* this node's own: as in ph_extra */
-  bool has_hung;       /* as in ph_extra; nodes of 0.9.0 do not send it */
+  bool has_hung;       /* as in ph_extra */
 } ph_pass;
 
 static inline ph_pass *ph__pass_of(const ph_fact *f) {

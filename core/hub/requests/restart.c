@@ -117,9 +117,8 @@ int ph_hub_restart(ph_hub *h, const char *id, size_t len) {
 static const char *spec_refusal(const ph_intent *in, const ph_spec *spec) {
   if (in->proposed) return "the spec of a static child changes with child_specs";
   if (in->spec->durable && !spec->durable) return "a restart cannot remove `durable`";
-  /* The host converts the child first (hub/host/conversion.h), unless it runs phub 0.9. */
-  if (!in->spec->durable && spec->durable)
-    return "a restart cannot add `durable` during an upgrade";
+  /* The host converts the child first (hub/host/conversion.h). */
+  if (!in->spec->durable && spec->durable) return "a restart cannot add `durable`";
   if (in->spec->exactly_once && !spec->exactly_once)
     return "a restart cannot remove `exactly_once`";
   return NULL;

@@ -243,8 +243,8 @@ static void round_answered(ph_hub *h, ph_member *m) {
 
 int ph__on_snap(ph_hub *h, ph_member *m, ph_reader *r) {
   bool begin, empty;
-  if (ph_r_bool(r, &begin) || ph_r_bool(r, &empty)) return PH_EMALFORMED;
-  if (ph_reader_left(r) && ph_r_bool(r, &m->may_have_standbys)) return PH_EMALFORMED;
+  if (ph_r_bool(r, &begin) || ph_r_bool(r, &empty) || ph_r_bool(r, &m->may_have_standbys))
+    return PH_EMALFORMED;
   if (begin) {
     m->gen++;
     m->sync.spoke = true;

@@ -236,15 +236,15 @@ static int read_leave(ph_reader r, ph_member *m) {
   for (int i = 0; i < PH_COMPANY_FIELDS; i++)
     if (ph_r_skip(&r)) return PH_EMALFORMED;
   if (ph_r_bool(&r, &m->will_return)) return PH_EMALFORMED;
-  return ph_reader_left(&r) ? ph_r_bool(&r, &m->refuses_returns) : 0;
+  return ph_r_bool(&r, &m->refuses_returns);
 }
 
 /* `r` is as for read_leave. */
 static int read_blockage(ph_hub *h, ph_reader r, ph_member *m) {
   enum { FIELDS_BEFORE = PH_COMPANY_FIELDS + 2 };
-  for (int i = 0; i < FIELDS_BEFORE && ph_reader_left(&r); i++)
+  for (int i = 0; i < FIELDS_BEFORE; i++)
     if (ph_r_skip(&r)) return PH_EMALFORMED;
-  return ph_reader_left(&r) ? ph__r_blockage(h, m, &r) : 0;
+  return ph__r_blockage(h, m, &r);
 }
 
 int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {

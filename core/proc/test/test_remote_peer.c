@@ -239,8 +239,7 @@ static void frame(rig *r, int from, int to, const ph_buf *b) {
   rig_frame(r, from, to, ph_buf_at(b), ph_buf_size(b));
 }
 
-/* `displaces` -1: the field is missing, as from 0.9.0. */
-static bool is_displaced_by_exit(const char *reason, int displaces) {
+static bool is_displaced_by_exit(const char *reason, bool displaces) {
   rig r;
   probe a, b;
   ph_buf f;
@@ -250,13 +249,13 @@ static bool is_displaced_by_exit(const char *reason, int displaces) {
   assert_true(probe_start(&a, s) && probe_start(&b, &r.node[1].sys));
   assert_int_equal(ph_link_procs(a.p, rig_pid(s, &r.node[1].sys, b.pid)), 0);
   ph_buf_init(&f, &r.t.env);
-  ph_w_array(&f, displaces < 0 ? 5 : 6);
+  ph_w_array(&f, 6);
   ph_w_uint(&f, PH_M_EXIT);
   ph_w_uint(&f, ph_id_serial(a.pid));
   ph_w_uint(&f, ph_id_serial(b.pid));
   ph_w_bool(&f, false);
   ph_w_cstr(&f, reason);
-  if (displaces >= 0) ph_w_bool(&f, displaces);
+  ph_w_bool(&f, displaces);
   frame(&r, 1, 0, &f);
   assert_non_null(a.p->killed);
   bool is_displaced = ph_is_displaced(a.p);
@@ -266,12 +265,10 @@ static bool is_displaced_by_exit(const char *reason, int displaces) {
   return is_displaced;
 }
 
-static void a_clean_exit_displaces_unless_its_node_denies_that(void **state) {
+static void an_exit_displaces_if_its_node_says_so(void **state) {
   (void)state;
-  assert_true(is_displaced_by_exit("shutdown", -1));
-  assert_false(is_displaced_by_exit("broken", -1));
-  assert_false(is_displaced_by_exit("shutdown", 0));
-  assert_true(is_displaced_by_exit("killed", 1));
+  assert_false(is_displaced_by_exit("shutdown", false));
+  assert_true(is_displaced_by_exit("killed", true));
 }
 
 static void a_peer_speaks_for_its_own_node_only(void **state) {
@@ -310,12 +307,13 @@ static void a_peer_speaks_for_its_own_node_only(void **state) {
     frame(&r, 2, 0, &f);
   }
   ph_buf_reset(&f);
-  ph_w_array(&f, 5);
+  ph_w_array(&f, 6);
   ph_w_uint(&f, PH_M_EXIT);
   ph_w_uint(&f, ph_id_serial(a.pid));
   ph_w_uint(&f, ph_id_serial(b.pid));
   ph_w_bool(&f, false);
   ph_w_cstr(&f, "forged");
+  ph_w_bool(&f, false);
   frame(&r, 2, 0, &f);
   rig_run(&r);
   assert_int_equal(n.calls, 0);
@@ -503,7 +501,7 @@ int main(void) {
       cmocka_unit_test(a_mailbox_is_bounded_for_who_is_not_held_back),
       cmocka_unit_test(a_lost_node_holds_nobody_back),
       cmocka_unit_test(a_peer_speaks_for_its_own_node_only),
-      cmocka_unit_test(a_clean_exit_displaces_unless_its_node_denies_that),
+      cmocka_unit_test(an_exit_displaces_if_its_node_says_so),
       cmocka_unit_test(random_frames_do_no_harm),
       cmocka_unit_test(records_for_a_peer_are_bounded_by_its_bytes),
       cmocka_unit_test(talk_of_nodes_leaves_room),

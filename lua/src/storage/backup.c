@@ -62,7 +62,7 @@ static int backup_status(lua_State *L) {
   set_boolean(L, "is_ready", s.is_ready);
   set_boolean(L, "is_current", s.is_current);
   set_boolean(L, "backs_up_unflushed", ph_hub_backs_up_unflushed(hub->h));
-  set_boolean(L, "is_converted", true); /* nodes and commands of 0.9.0 read it */
+  set_boolean(L, "is_converted", true); /* nodes and commands of 0.10.0 read it */
   set_boolean(L, "is_founded", s.is_founded);
   set_boolean(L, "is_empty", ph_hub_is_empty(hub->h));
   set_integer(L, "id", s.id);
