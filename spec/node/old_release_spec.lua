@@ -34,30 +34,4 @@ describe("the command, at a node that is too old,", function()
       assert.truthy(require "phub.command.base.link".read_status(answering { version = version }, 0))
     end
   end)
-
-  it("restores nothing", function()
-    for _, has_database in ipairs { false, true } do
-      local plan = { hub = "actors", has_database = has_database, stages_bodies = true, window_bytes = 1000 }
-      local _, err = require "phub.backup.client.session".open(answering(plan))
-      assert.matches(REFUSAL, err.message, 1, true)
-    end
-  end)
-end)
-
-describe("a backup of PostgreSQL", function()
-  it("is refused to the command of 0.5.0, which names no format", function()
-    local _, err = require "phub.backup.node.postgres".steps.begin_backup { hub = "actors" }
-    assert.matches("older than 0.6.0", err.message)
-  end)
-end)
-
-describe("the command, at a node of 0.5.0,", function()
-  local link = { node = "old@host" }
-  local answers = { plan = { hub = "actors", nodes = { link.node } } }
-  function link.ask(_, question) return assert(answers[question[2]], "the command has gone on") end
-
-  it("restores nothing, since that node would overlook sealed keys", function()
-    local _, err = require "phub.backup.client.session".open(link)
-    assert.matches("older than 0.9.0", err.message)
-  end)
 end)

@@ -235,15 +235,6 @@ end
 
 -- ---- verdicts ------------------------------------------------------------------------------------
 
---- True while this hub's verdicts are worth waiting for.
----@param hub phub.hub
----@return boolean
-function trial.is_pending(hub)
-  local verdicts, is_pending = core.hub_verdicts(hub)
-  for _, verdict in ipairs(verdicts) do is_pending = is_pending or verdict.may_change end
-  return is_pending
-end
-
 ---@param answer phub.trial.answer
 ---@param hub phub.hub
 local function add_hub(answer, hub)
@@ -259,8 +250,9 @@ local function add_hub(answer, hub)
     elseif text then
       table.insert(answer.untried, text)
     end
+    if verdict.may_change then answer.may_change = true end
   end
-  if trial.is_pending(hub) then answer.may_change = true end
+  if is_opening then answer.may_change = true end
   if waits_for then answer.obstacle = answer.obstacle or ("hub %s waits for %s"):format(hub.hub_id, waits_for) end
 end
 

@@ -24,7 +24,7 @@ function trial_hints.for_node(name)
   return by_hub
 end
 
---- Asks the other nodes. One of 0.9.0 has no hints.
+--- Asks the other nodes.
 ---@return table<string, phub.trial.hint[]>  by the id of a hub
 ---@return boolean is_complete  all members know which children have worked here, so one answer is enough
 function trial_hints.from_nodes()

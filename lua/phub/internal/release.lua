@@ -5,10 +5,6 @@ local release = {}
 
 ---@alias phub.release integer
 
---- The first release after commit 7f094d4a.
----@type phub.release
-release.V0_10 = 10
-
 --- The first release after commit 9185e2a9.
 ---@type phub.release
 release.V0_11 = 11

@@ -16,7 +16,7 @@ local remote = {}
 ---@field name string
 ---@field arguments { n: integer, [integer]: any }
 ---@field is_repeatable boolean  a replay of the caller's callback would request it again
----@field caller? phub.pid  that is blocked by the job, for the search for deadlocks. 0.9.0 sends none
+---@field caller? phub.pid  that is blocked by the job, for the search for deadlocks
 
 local guards = {} ---@type table<phub.pid, phub.pid>  by requester
 

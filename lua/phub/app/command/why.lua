@@ -25,7 +25,7 @@ end
 ---@param status? phub.once.status
 local function show_run_ids(status)
   for _, run in ipairs(runs.list(status)) do
-    if run.id then out.line(out.plain(("for phub abandon --run %s: %s"):format(run.id, run.message))) end
+    out.line(out.plain(("for phub abandon --run %s: %s"):format(run.id, run.message)))
   end
 end
 

@@ -36,7 +36,6 @@ Judgement.__index = Judgement
 ---@class phub.find.source
 ---@field plan phub.find.plan
 ---@field is_exact? boolean  its rows match, and have to be read only for the values that they lack
----@field lacking? string  only rows without this field count. Nodes of 0.9.0 also send the others
 ---@field is_ordered boolean  its stored fields sort the rows as the code would
 
 -- ---- Candidates
@@ -78,8 +77,7 @@ end
 function Judgement:judge(source, candidates)
   local matches, ids = {}, {}
   for _, row in ipairs(candidates) do
-    local is_candidate = not self.is_judged[row.name] and row.fields[source.lacking] == nil
-    if is_candidate then
+    if not self.is_judged[row.name] then
       self.is_judged[row.name] = true
       if source.is_exact and not self:lacks_values(row) then
         table.insert(matches, row)
@@ -165,7 +163,6 @@ function Judgement:drain_lacking(field, defaulted)
   end
   return self:drain {
     plan = derive(plan, { conditions = conditions, select = { field, plan.order } }),
-    lacking = field,
     is_ordered = not defaulted[plan.order],
   }
 end

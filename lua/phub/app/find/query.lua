@@ -45,8 +45,8 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field limit integer  one more than the page has
 ---@field is_count? true  the result is the number of matches instead of rows
 ---@field after? phub.find.position
----@field last? string  by name: the page ends with this name at the latest. Nodes of 0.9.0 ignore it
----@field reach? integer  asks for about the reach-th name after the cursor, as the last row. Nodes of 0.9.0 ignore it
+---@field last? string  by name: the page ends with this name at the latest
+---@field reach? integer  asks for about the reach-th name after the cursor, as the last row
 ---@field is_ranged? true  a node scans only the names between `after` and `last`
 ---@field min_version? integer
 ---@field below_version? integer  only older states match

@@ -18,7 +18,7 @@ local READ_MS = 1000
 ---@field ruined? table<string, phub.error>  by name. They count as read: see `lists_ruined` of the plan
 ---@field ids phub.find.sums
 ---@field epochs phub.find.sums
----@field is_ranged? true  as in the plan. Nodes of 0.9.0 ignore that, and scan all actors
+---@field is_ranged? true  as in the plan. Nodes of 0.10.0 read it
 ---@field oldest integer  the lowest version that the node has read
 ---@field roster integer
 ---@field roster_size integer

@@ -23,7 +23,7 @@ local control = {}
 ---@field journal string[]  the message, and then each entry
 
 ---@class phub.once.failing_cast
----@field id? string  see run_ids.lua; nil from a node of 0.9.0
+---@field id string  see run_ids.lua
 ---@field hub string
 ---@field child string
 ---@field message string

@@ -18,7 +18,7 @@ local timeline = {}
 ---@field due? integer  of a sleep
 
 ---@class phub.once.timeline  of a callback that is running or suspended
----@field id? string  see run_ids.lua; nil from a node of 0.9.0
+---@field id string  see run_ids.lua
 ---@field message string
 ---@field began? number
 ---@field task? phub.once.task

@@ -15,7 +15,7 @@ local old_types ---@type table<string, true>?  of the code before this node's
 ---@return string[]
 local function all_nodes() return { core.node_self(), table.unpack(core.node_list()) } end
 
---- A node without actors, or of 0.9.0, has no record.
+--- A node without actors has no record.
 ---@return table<string, true> lines  of all nodes
 ---@return boolean is_new  this node's record begins with its current code
 local function read_records()

@@ -71,7 +71,6 @@ end
 ---@return phub.error?  `not_found`: the child is not stuck
 function stuck.abandon(hub, id, cause, run)
   local question = { "once", cause and "abandon_cause" or "abandon", hub, id, cause }
-  -- A node of 0.9.0 would ignore the id in that question.
   if run then question = { "abandon_run_here", hub, id, run } end
   local deadline = core.now() + ASK_MS
   repeat

@@ -11,7 +11,7 @@ local suspended = {}
 ---@field id string
 ---@field node string
 ---@field owner? string  of a task
----@field run? string  its id; nil from a node of 0.9.0
+---@field run string  its id
 ---@field attempts integer
 ---@field error string
 ---@field cause phub.cause

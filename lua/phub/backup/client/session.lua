@@ -1,7 +1,6 @@
 -- The command's end of a backup or restore. The nodes' end is phub/backup/node.
 local core = require "phub.core"
 local notices = require "phub.backup.notices"
-local release = require "phub.internal.release"
 local window = require "phub.backup.client.window"
 
 local backup_session = {}
@@ -10,6 +9,7 @@ local ANSWER_MS, CLOSE_MS, PROGRESS_MS = 620000, 2000, 1000
 local KEEP_ALIVE_MS = 10000
 local ROUND_TRIP_SAMPLES = 4
 local LARGE_BYTES = 1 << 20
+local FILE_FORMAT = 2 -- nodes of 0.10.0 refuse a backup unless the command names it
 
 ---@class phub.backup.remote
 ---@field link phub.command.link
@@ -36,9 +36,8 @@ function Remote:ask(...) return self.link:ask({ "backup", ... }, ANSWER_MS) end
 ---@return true?, phub.error?
 function Remote:open()
   local plan = self.plan
-  local format = (plan.is_converted or plan.has_database) and 2 or 1
   local began = core.now()
-  local ok, err = self:ask("all", plan.nodes, "open", self.id, plan.hub, plan.piece_bytes, format)
+  local ok, err = self:ask("all", plan.nodes, "open", self.id, plan.hub, plan.piece_bytes, FILE_FORMAT)
   self.round_trip_ms = core.now() - began
   if ok then self:sample_round_trips() end
   self.upload_window = self:new_window()
@@ -162,8 +161,6 @@ end
 function backup_session.open(link, hub)
   local plan, err = link:ask { "backup", "plan", hub or false }
   if not plan then return nil, err end
-  local are_nodes_supported = plan.loaders or plan.has_database and plan.writes_several
-  if not are_nodes_supported then return nil, release.refusal "a node" end
   return backup_session.start(link, plan)
 end
 

@@ -79,9 +79,6 @@ function steps.snapshot(session, members, pause_ms, unflushed)
   if not has_evidence then return nil, lacks_members(session.hub) end
   ok, session.failure = flush(session.hub, pause_ms * FLUSH_SHARE)
   if not session.pause then return nil, core.error("timeout", "the backup has stopped waiting for this node") end
-  status = core.backup_status(session.hub)
-  err = status and status.is_converted and sessions.require_format_2(session) or nil
-  if err then return nil, err end
   if not ok and not (unflushed and unflushed[core.node_self()]) then return true end
   session.source, err, session.failed_write = core.snapshot_open(session.hub, not ok)
   session.failure = err or session.failure

@@ -49,8 +49,8 @@ function questions.hubs()
   return all
 end
 
-function questions.open(_, id, hub, piece_bytes, format)
-  sessions.open(id, hub, piece_bytes, format)
+function questions.open(_, id, hub, piece_bytes)
+  sessions.open(id, hub, piece_bytes)
   return true
 end
 

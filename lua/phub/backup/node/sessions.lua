@@ -15,7 +15,6 @@ local COORDINATED_IDLE_MS = 300000 -- longer than two steps of a restore on othe
 ---@class phub.backup.session
 ---@field hub string
 ---@field piece_bytes integer  the longest string that a message may carry
----@field format integer  the newest that the command is prepared to write
 ---@field uploaded string[]
 ---@field bodies string[]  of a restore: the pieces of entries with segments that are not staged yet
 ---@field source? phub.backup.source
@@ -103,9 +102,8 @@ end
 ---@param id string
 ---@param hub string
 ---@param piece_bytes integer
----@param format integer
-function sessions.open(id, hub, piece_bytes, format)
-  local session = { hub = hub, piece_bytes = piece_bytes, format = format, uploaded = {}, bodies = {}, users = 0,
+function sessions.open(id, hub, piece_bytes)
+  local session = { hub = hub, piece_bytes = piece_bytes, uploaded = {}, bodies = {}, users = 0,
     used_at = core.now() }
   open[id] = session
   core.spawn(function() watch(id, session) end)
@@ -131,14 +129,6 @@ function sessions.take_upload(session)
   local bytes = table.concat(session.uploaded)
   session.uploaded = {}
   return bytes
-end
-
---- For a storage that may have sealed keys, which a file of format 1 must not have.
----@param session phub.backup.session
----@return phub.error?
-function sessions.require_format_2(session)
-  if session.format == 1 then return core.error("busy", "the storage has just been converted") end
-  return nil
 end
 
 --- Puts the question "backup" to these nodes at once. The error is that of one node, with its name.

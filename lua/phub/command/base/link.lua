@@ -43,7 +43,8 @@ end
 local HINTS = {
   bad_cookie = "PHUB_COOKIE or PHUB_COOKIE_FILE has to give that of the cluster; " ..
     "a node without a cookie accepts only its own user and root",
-  protocol_version = "the node is of another release of phub than this command",
+  protocol_version = ("this command works only with nodes of its own release of phub, and of %s"):format(
+    core.previous_version),
 }
 
 local logged -- the last line of the log, which nobody sees
@@ -173,7 +174,7 @@ function link:ask(question, timeout, each)
   return ask.node(self.node, question, timeout or ANSWER_MS, each)
 end
 
---- A node closes the link at a larger question. One of 0.9.0 does not name its limit.
+--- A node closes the link at a larger question.
 ---@return integer
 function link:max_message() return self:ask { "max_message" } or DEFAULT_MAX_MESSAGE end
 

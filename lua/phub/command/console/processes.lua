@@ -94,16 +94,14 @@ local function describe(report)
   end
 end
 
--- The log has the error that the hub has not kept, and all that a node of 0.9.0 can tell.
+-- The log has the error that the hub has not kept.
 ---@param child table  a report or a resting child, which gains `faults` and `log`
 ---@param cluster phub.console.cluster
 local function add_faults(child, cluster)
   local node = cluster:node_with(child.hub)
   if not node then return end
-  local faults, err = node:ask { "faults", "all", child.hub, child.id }
-  child.faults = faults or nil
-  local needs_log = err and err.code == "not_supported" or faults and not faults.error
-  if needs_log then child.log = node:ask { "traces", child.id, child.hub } end
+  child.faults = node:ask { "faults", "all", child.hub, child.id } or nil
+  if child.faults and not child.faults.error then child.log = node:ask { "traces", child.id, child.hub } end
 end
 
 -- Only a node that runs its hub finds a child that sleeps in a database.

@@ -16,7 +16,7 @@ local messages = { PING = "phub.ping", DROP_HISTORY = "phub.drop_history", NO_AC
 ---@field ttl? number  likewise: see phub.actor.send_options
 ---@field needs_actor? true  the message must not create the actor
 ---@field is_presence? true  a timer of phub.actor.presence calls the method
----@field is_awaited? true  of actor.wait: the read checks `task`, and a reader without a result gives nil
+---@field is_awaited? true  of actor.wait: a reader without a result gives nil
 ---@field takes_json? true  a reader may answer with the JSON text of its result
 ---@field [integer] any
 

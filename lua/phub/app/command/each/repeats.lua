@@ -33,7 +33,7 @@ local function ask(session, digest, ...)
   local run, err = bulk.persist(session.given, session.ms, function(node)
     return node:ask(question, session.ms + ANSWER_MS)
   end)
-  if err then return err.code ~= "not_supported" and tostring(err) or nil end -- a node of 0.9.0 keeps no notes
+  if err then return tostring(err) end
   if run then return UNFINISHED:format(timestamp.utc(run.time * 1000), shell_word(run.path)), true end
 end
 

@@ -10,7 +10,6 @@ local values = {}
 ---@field is_interrupted? true  a cancel has ended the step before its function began
 ---@field is_rolled_back? true  of an SQL transaction: no attempt has written anything, or ever will
 ---@field had_effect? true  in spite of the error, unless it is `unchanged`. Such a call is never made again
----@field is_fenced? true  of a read for actor.wait: see lua/phub/app/actor/readers.lua
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field patch? phub.once.patch  of a step, since 0.10.0: what its function has changed
 ---@field changes? phub.once.changes  instead, without the rule step_patches: the fields of the state that it has changed

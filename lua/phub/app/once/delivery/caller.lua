@@ -104,7 +104,7 @@ function caller.call(call, hub, target, message, options)
   envelope.owner = options.origin and GATEWAY or owner_of(options.key)
   local answer, err = call(hub, target, envelope, timeout)
   if not answer then answer, err = resend(call, hub, target, envelope, began, err) end
-  -- The first attempt may have come from 0.9.0. The caller has to allow for that, since the child may run there.
+  -- The key may have been stored by 0.9.0, with the digest of the message as that release has packed it.
   local refusal = answer and answer.outcome and answer.outcome.error
   local old_body = refusal and is_key_reused(refusal) and values.with_empty_lists(body)
   if old_body then
