@@ -13,6 +13,7 @@ local COUNT, WAIT_MS = 20000, 600000
 local path = folders.new() .. "/texts"
 local previous = os_process.lua([[
   local path, seed, count = ...
+  require "phub.core".show_values()
   local file <close> = assert(io.open(path, "w"))
   assert(file:write(table.concat(require "spec.support.json_texts"(tonumber(seed), tonumber(count)), "\n")))]], {
   args = { path, tostring(seed), tostring(COUNT) },
@@ -21,7 +22,7 @@ local previous = os_process.lua([[
     LUA_CPATH = tree .. "/build/release/?.so;;",
   },
 })
-require "phub.core".show_values() -- the previous release has every key in the path of an error
+require "phub.core".show_values() -- so that the paths in errors have every key
 local own = json_texts(seed, COUNT)
 assert(previous:wait(WAIT_MS).code == 0, previous.errors)
 local next_line = folders.read(path):gmatch "[^\n]+"

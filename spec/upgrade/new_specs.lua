@@ -1,4 +1,5 @@
--- The new spec of a restart is altered once, whichever release requests it or runs the child. `make mixed` runs this.
+-- The new spec of a restart is altered once, whichever release requests it or runs the child. A durable spec
+-- converts a plain child of the other release. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/new_specs.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -40,6 +41,10 @@ local RESTART = [[
   assert(phub.restart_child(hub_id, require "spec.support.children".spec("a", { marks = 0, round = round })))
   return phub.call(hub_id, "a", "args") ]]
 
+local ADD = [[
+  local id, durable, amount = ...
+  return assert(phub.call("tabs", require "spec.support.tabs".spec(id, durable or nil), amount, 30000)) ]]
+
 local server, c = servers.postgres(), cluster.start(0, { hub = false })
 
 local function check(hub_id, storage, old, new)
@@ -57,14 +62,31 @@ local function check(hub_id, storage, old, new)
   end
 end
 
+local function check_conversions(old, new)
+  for _, node in ipairs { old, new } do node:eval_within(WAIT_MS, "assert(phub.start_link { hub_id = 'tabs' })") end
+  for _, node in ipairs { old, new } do
+    eventually(function() return #node:eval "return phub.nodes 'tabs'" == 1 end, WAIT_MS)
+  end
+  for round, pair in ipairs { { new, old }, { old, new } } do
+    local requester, holder, id = pair[1], pair[2], "t" .. round
+    holder:eval_within(WAIT_MS, ADD, id, false, 0)
+    holder:eval_within(WAIT_MS, "assert(phub.migrate_child('tabs', ..., phub.node.self()))", id)
+    assert(holder:eval_within(WAIT_MS, ADD, id, false, 5) == 5)
+    assert(requester:eval_within(WAIT_MS, ADD, id, true, 1) == 6)
+    requester:eval_within(WAIT_MS, "assert(phub.restart_child('tabs', ...))", id)
+    assert(holder:eval_within(WAIT_MS, ADD, id, false, 0) == 6, "the converted child has lost its state")
+  end
+end
+
 local ok, err = pcall(function()
   local old, new = c:add { env = OLD }, c:add()
   c:settle()
   check("plain", false, old, new)
   check("stored", server.url, old, new)
+  check_conversions(old, new)
   for _, node in ipairs { old, new } do node:stop(WAIT_MS) end
 end)
 server:stop()
 os_process.finish()
 assert(ok, err)
-print("ok", "the new spec of a restart is altered once between the releases")
+print("ok", "the new spec of a restart is altered once between the releases, and plain children are converted")

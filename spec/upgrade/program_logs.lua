@@ -9,6 +9,7 @@ local tree = assert(arg[1], "which other tree?")
 
 local c = cluster.start(1, { env = { PHUB_LOG = false } })
 c:add { env = {
+  PHUB_LOG = false,
   LUA_PATH = ("%s/lua/?.lua;%s/lua/?/init.lua;./?.lua;;"):format(tree, tree),
   LUA_CPATH = tree .. "/build/release/?.so;;",
 } }
@@ -24,16 +25,16 @@ local function logs(node, command_tree, ...)
 end
 
 for _, node in ipairs(c) do
-  local text = logs(node)
-  assert(text:find ' app warn: from the program {"n":7}\n' and text:find " error: from the old node\n", text)
+  for _, command_tree in ipairs { false, tree } do
+    local text = logs(node, command_tree)
+    assert(text:find ' app warn: from the program {"n":7}\n' and text:find " error: from the old node\n", text)
+  end
   local by_message = {}
   for line in logs(node, nil, "--json"):gmatch "[^\n]+" do
     local decoded = assert(json.decode(line))
     by_message[decoded.message] = decoded
   end
   assert(by_message["from the program"].fields.n == 7 and not by_message["from the old node"].fields)
-  text = logs(node, tree)
-  assert(text:find " warn: from the program" and text:find " error: from the old node\n", text)
 end
 c:stop()
 commands.finish()

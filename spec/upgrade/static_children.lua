@@ -43,17 +43,17 @@ local function expect(node, listed)
   end, WAIT_MS)
 end
 
--- The old node's list is unknown, so its children stay until it is forgotten.
+-- An edit applies at once. The old node's other child stays until that node is forgotten, and a rollback is one more edit.
 local old = add("old", { a = "1", b = "1" })
 expect(old, "a=1 b=1")
 local new = add("new", { a = "2", c = "2" })
-expect(new, "a=1 b=1 c=2")
-expect(old, "a=1 b=1 c=2")
+expect(new, "a=2 b=1 c=2")
+expect(old, "a=2 b=1 c=2")
 old:stop()
 expect(new, "a=2 b=1 c=2")
 eventually(function() return new:eval("return phub.node.forget(...)", old.name) end, WAIT_MS)
 expect(new, "a=2 c=2")
-expect(add("old", { a = "1", b = "1" }), "a=2 b=1 c=2")
+expect(add("old", { a = "1", b = "1" }), "a=1 b=1 c=2")
 for _, node in ipairs(c:live()) do node:kill() end
 
 -- Each release opens the directory that the other one has written.
@@ -61,7 +61,7 @@ local directory = folders.new()
 local STEPS = {
   { "old", { a = "1", b = "1" }, "a=1 b=1" },
   { "new", { a = "2" }, "a=2" },
-  { "old", { a = "1", b = "1" }, "a=2 b=1" },
+  { "old", { a = "1", b = "1" }, "a=1 b=1" },
   { "new", { a = "3" }, "a=3" },
 }
 for _, step in ipairs(STEPS) do
@@ -71,4 +71,4 @@ for _, step in ipairs(STEPS) do
 end
 c:stop()
 folders.remove()
-print("ok", "static children follow the lists once no node of the previous release runs")
+print("ok", "static children follow the lists of both releases")

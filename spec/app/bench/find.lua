@@ -73,7 +73,7 @@ local function with_postgres(b, count)
   node:eval_within(600000, [[
     local database <close> = require "phub.hub.connection".new "actors"
     for statement in (...):gmatch "[^;]+" do assert(database:run({ { statement } }, math.huge)) end
-    require "spec.app.support.app_module" "actor.base.registry".get "item".index = { { "a", "b" } } ]],
+    require "phub.app.actor.base.registry".get "item".index = { { "a", "b" } } ]],
       items.bulk_sql(count))
   local function cost_with_server(pages)
     assert(node:find { limit = 1 })

@@ -32,7 +32,7 @@ function items.put(states)
   local calls = {}
   for name, state in pairs(states) do
     local item = _G.Item(name, { timeout = 60000 })
-    calls[#calls + 1] = require "spec.app.support.app_module" "find.task".spawn(item.put, item, state)
+    calls[#calls + 1] = require "phub.app.find.task".spawn(item.put, item, state)
   end
   assert(require "phub.future".all(calls))
 end

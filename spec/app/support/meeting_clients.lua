@@ -27,7 +27,7 @@ end
 -- Each begins as the user who is named after its kind. `tree` has the clients' code, and is this one by default.
 return function(port, tree)
   tree = assert(uv.fs_realpath(tree or "."))
-  local app = tree .. (uv.fs_stat(tree .. "/lua/phub/app") and "/lua/phub/app" or "/lua/phub") -- 0.9.0 has none
+  local app = tree .. (uv.fs_stat(tree .. "/lua/phub/app") and "/lua/phub/app" or "/lua/phub") -- the clients of 0.4.0 have none
   local clients = {}
   for i, kind in ipairs { "http", "socket", "lua" } do
     local process

@@ -40,7 +40,7 @@ function tickets.sell_range(name, first, last, options)
     return next_number - 1
   end
   for i = 1, math.min(50, last - first + 1) do
-    callers[i] = require "spec.app.support.app_module" "find.task".spawn(function()
+    callers[i] = require "phub.app.find.task".spawn(function()
       for number in function() return phub.process.undisturbed(take) end do
         if number > last then return true end
         replies[number] = tickets.sell(name, "k" .. number, options)

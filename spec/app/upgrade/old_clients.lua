@@ -37,7 +37,7 @@ end
 local _ <close> = setmetatable({}, { __close = gateway.finish })
 local current = gateway.serve(APP, { secret = gateway.SECRET })
 local previous = gateway.serve(APP, { secret = gateway.SECRET, tree = other })
-assert.equal(folders.read(other .. "/lua/phub/gateway/client/client.js"), (select(2, previous:get "/_client.js")))
+assert.equal(folders.read(other .. "/lua/phub/app/gateway/client/client.js"), (select(2, previous:get "/_client.js")))
 
 -- A client that has not announced support would take this heartbeat for silence.
 local patient = gateway.serve(APP, { secret = gateway.SECRET, args = { "--client-heartbeat", "20000" } })

@@ -54,7 +54,7 @@ for number, pair in ipairs { { member, OLD }, { old, {} } } do
   assert(phub("find", "item", "a<9", "--count") == "2\n")
   phub("restore", backup, "--yes", "--replace", "--only", "item:i1", "item:i2")
   phub("each", "item:i1", "item:i2", "--yes", "--file", folder .. "/calls" .. number, "--call", "run", "return 1")
-  assert(not phub "ps":find "_each:") -- which 0.9.0 could not run
+  assert(not phub "ps":find "_each:") -- the note of a finished run is gone
   phub("state", "set", "item:i2", phub("state", "get", "item:i2"))
 end
 member:eval_within(WAIT_MS, [[

@@ -54,7 +54,7 @@ for _, asked in ipairs { old, new } do
   end
 end
 
--- The views that have new reads.
+-- The views, through a node of each release.
 local BOTH_UP = { [old.name] = "up", [new.name] = "up" }
 local at_old = consoles.start(old.name, "--write")
 for _, console in ipairs { at_old, consoles.start(new.name, "--write") } do

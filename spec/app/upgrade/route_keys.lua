@@ -50,6 +50,7 @@ local function take_and_repeat(node)
   expect(count, node, "ann", "key" .. count)
   for _, asked in ipairs(nodes) do
     for ticket = 1, count do expect(ticket, asked, "ann", "key" .. ticket) end
+    expect("key_reused", asked, "bob", "key" .. count)
   end
 end
 
@@ -58,7 +59,6 @@ for _, node in ipairs(nodes) do
   restart(node, nil)
   take_and_repeat(node)
 end
-expect("key_reused", nodes[1], "bob", "key" .. count)
 restart(nodes[1], other)
 take_and_repeat(nodes[1])
-print("ok", "the keys of routes run once during an upgrade and a rollback, and then belong to their users")
+print("ok", "the keys of routes run once during an upgrade and a rollback, and belong to their users")

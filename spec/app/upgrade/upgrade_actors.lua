@@ -24,7 +24,6 @@ local START = [[
     phub.process.sleep(10)
     return { status = 200, headers = {}, body = request.url }
   end }
-  package.loaded["phub.http.transport"] = package.loaded["phub.app.http.transport"] -- up to 0.9.0
   local actor, http = require "phub.actor", require "phub.http"
   Account = actor("account", { state = { paid = 0, received = 0, notified = 0, rung = 0 } })
   function Account:pay(to)

@@ -113,7 +113,7 @@ local function move_during_batch(side)
   call("source", side, "send", 40, 3)
   eventually(function() return nodes[2]:eval "return IS_HELD" end, WAIT_MS)
   local is_in_batch = nodes[2]:eval(
-    "return require 'spec.app.support.app_module' 'once'.instance_of(phub.get_pid('actors', ...)).running_batch ~= nil",
+    "return require 'phub.app.once'.instance_of(phub.get_pid('actors', ...)).running_batch ~= nil",
     "sink:" .. side)
   assert(is_in_batch, "the casts have gone singly")
   if side == "source" then

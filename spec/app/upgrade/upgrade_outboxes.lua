@@ -17,7 +17,7 @@ local NODES, CASTS, WAIT_MS = 3, 30, 90000
 -- A queue is full with five casts.
 local START = [[
   local actor = require "phub.actor"
-  require "spec.app.support.app_module" "once.delivery.backlog".share.casts = 5
+  require "phub.app.once.delivery.backlog".share.casts = 5
   local Box = actor("box", { state = { n = 0 }, reads = { "get" } })
   function Box:get() return self end
   function Box:add(number)
@@ -41,7 +41,7 @@ local START = [[
   end
   function Box:loop()
     for _ in pairs { [{ id = 1 }] = true, [{ id = 2 }] = true } do end
-    local notes = require "spec.app.support.app_module" "once".run().message.notes
+    local notes = require "phub.app.once".run().message.notes
     self.key_order = notes and notes.key_order or "unknown"
   end
   HAS_BUG = true
@@ -97,7 +97,7 @@ local function await_count(name, count)
 end
 
 local TURNS_SENDER_BACK = [[
-  for instance in pairs(require "spec.app.support.app_module" "once.delivery.backlog".watched) do
+  for instance in pairs(require "phub.app.once.delivery.backlog".watched) do
     for _, pause in pairs(instance.id == ... and instance.pauses or {}) do
       if next(pause.senders) then return true end
     end

@@ -77,7 +77,7 @@ end
 local function remote_owners()
   return nodes[1]:eval [[
     local numbers = {}
-    for _, task in ipairs(require "spec.app.support.app_module" "once".tasks()) do
+    for _, task in ipairs(require "phub.app.once".tasks()) do
       local pid = task.state == "waiting" and phub.get_pid("actors", task.owner)
       if pid and pid.node ~= phub.node.self() then table.insert(numbers, tonumber(task.owner:match "%d+")) end
     end

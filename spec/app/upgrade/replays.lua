@@ -1,7 +1,7 @@
--- A method that lists over 100 rows and encodes a null member keeps its answers in a failover to or from the previous
--- release. Once that release has gone, lists are whole and null members are kept. `make mixed` runs this.
+-- A method keeps its answers in a failover to or from the previous release: a long list, null members, shared tables, the
+-- changes of a step, and the key of an open step. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/app/upgrade/whole_answers.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/app/upgrade/replays.lua OTHER_TREE
 local assert = require "luassert"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
@@ -19,6 +19,8 @@ folders.write(app, ([[
     reads = { "get" }, public = { fill = "doc: any", sum = "gate: string", get = "", where = "" } })
   function Book:fill(doc)
     self.doc = doc
+    self.log = {}
+    self.same_log = self.log
     for _ = 1, 150 - actor.rows "lines":count() do actor.rows "lines":append(1) end
   end
   function Book:where() return phub.node.self() end
@@ -26,14 +28,20 @@ folders.write(app, ([[
   function Book:sum(gate)
     local decoded = json.decode '{"a":1,"b":null}'
     local answer = assert(Sink(1):note(#actor.rows "lines":list(), json.encode { decoded, self.doc }, decoded))
-    actor.step("wait", function()
-      assert(io.open(FOLDER .. "/" .. gate .. ".reached", "w")):close()
+    local receipt = "unset"
+    actor.step("charge", function()
+      receipt = "set"
+      table.insert(self.log, gate)
+    end)
+    actor.step("wait", function(key)
+      local keys <close> = assert(io.open(FOLDER .. "/" .. gate .. ".keys", "a"))
+      keys:write(key, "\n"):flush()
       while not io.open(FOLDER .. "/" .. gate .. ".open") do phub.process.sleep(10) end
     end)
-    self.answer = gate .. ": " .. answer
+    self.answer = table.remove(self.same_log) .. ": " .. answer .. " " .. receipt
   end ]]):format(folder))
 
-local OLD, NEW = '100 [{"a":1},{"c":1}]', '150 [{"a":1,"b":null},{"c":1,"d":null}]'
+local ANSWER = '150 [{"a":1,"b":null},{"c":1,"d":null}] set'
 local DOC, BOOKS = '{"doc":{"c":1,"d":null}}', 12
 
 local _ <close> = setmetatable({}, { __close = gateway.finish })
@@ -46,10 +54,10 @@ local function post(node, path, body)
   end, gateway.MS)
 end
 
-local function restart(node, tree)
+local function upgrade(node)
   if not node.process.result then node.process:signal "term" end
   eventually(function() return node.process.result end, gateway.MS)
-  node.tree = tree
+  node.tree = nil
   node:start()
   node:await_ready()
 end
@@ -61,40 +69,35 @@ local function book_on(node, asked)
 end
 
 -- Kills the node in the middle of the method, which another node then replays.
-local function fail_over(gate, victim, asked, expected)
-  local book = book_on(victim, asked)
+local function fail_over(gate, victim, asked)
+  local book, keys = book_on(victim, asked), ("%s/%s.keys"):format(folder, gate)
+  folders.write(keys, "")
   post(asked, book .. "/fill", DOC)
   local connection = asked:connect()
   connection:send("POST", book .. "/sum", { gate = gate })
-  eventually(function() return io.open(folder .. "/" .. gate .. ".reached") end, gateway.MS)
+  eventually(function() return folders.read(keys) ~= "" end, gateway.MS)
   victim.process:signal "kill"
   connection:close()
   eventually(function() return victim.process.result end, gateway.MS)
   folders.write(folder .. "/" .. gate .. ".open", "")
   eventually(function()
     local answer = post(asked, book .. "/get")
-    return answer == gate .. ": " .. expected, answer
+    return answer == gate .. ": " .. ANSWER, answer
   end, gateway.MS)
+  assert.matches("^(%S+\n)%1$", folders.read(keys))
   print("ok", gate)
 end
 
 for name = 1, BOOKS do post(nodes[1], ("/book/%d/fill"):format(name), DOC) end
-restart(nodes[1], nil)
-fail_over("to_the_previous_release", nodes[1], nodes[2], OLD)
+upgrade(nodes[1])
+fail_over("to_the_previous_release", nodes[1], nodes[2])
 
 nodes[1].within = { "env", "PLANS=1" }
-restart(nodes[1], nil)
+upgrade(nodes[1])
 local found = post(nodes[1], "/_find/book", { where = { plan = "free" }, select = { "doc" }, limit = 3, count = true })
 assert.same({ doc = { c = 1 } }, found.rows[1].fields)
 assert.equal(post(nodes[2], "/_find/book", { limit = 1, count = true }).count, found.count)
 print("ok", "a find sees the defaults of actors on nodes of the previous release")
 
-restart(nodes[2], nil)
-fail_over("from_the_previous_release", nodes[3], nodes[1], OLD)
-restart(nodes[3], nil)
-fail_over("within_this_release", nodes[3], nodes[1], NEW)
-
-nodes[3].tree = other
-nodes[3]:start()
-eventually(function() return nodes[1].process.errors:find "is refused: it runs the previous release" end, gateway.MS)
-print("ok", "the previous release cannot come back once null members are stored")
+upgrade(nodes[2])
+fail_over("from_the_previous_release", nodes[3], nodes[1])
