@@ -42,7 +42,7 @@ end
 
 describe("a task is suspended until it can read", function()
   for what, case in pairs {
-    ["the version of its journal"] = { "J", with("version", 5) },
+    ["the version of its journal"] = { "J", with("version", 99) },
     ["the head of its journal"] = { "J", function() return { 5, "packed" } end },
     ["the name of an entry"] = { "jx1", with("gap", 0) },
     ["the kind of an entry"] = { "j1", with("kind", "signal") },
@@ -65,10 +65,10 @@ end)
 
 describe("a journal of an unknown version", function()
   it("outlasts a cancel, and can be abandoned", function()
-    local task <close> = begin_with("J", with("version", 5))
+    local task <close> = begin_with("J", with("version", 99))
     task:call "cancel"
     task:effects_at(2.2)
-    assert.equal(5, task:journal().version)
+    assert.equal(99, task:journal().version)
     assert.is_table(ask(task, "abandon"))
     assert.equal("a@0", task:effects_at(4))
     assert.is_nil(task:journal())
@@ -76,10 +76,10 @@ describe("a journal of an unknown version", function()
 
   it("is an error of phub check", function()
     finally(folders.remove)
-    local task <close> = begin_with("J", with("version", 5))
+    local task <close> = begin_with("J", with("version", 99))
     local report = checked.report(task.file, checked.backup(task.cluster))
     assert.equal(1, report.code)
-    assert.matches("would be suspended: its journal has the unknown version 5", report.text)
+    assert.matches("would be suspended: its journal has the unknown version 99", report.text)
   end)
 
   it("cannot be abandoned if its caller is unknown", function()

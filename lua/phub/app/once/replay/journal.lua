@@ -40,7 +40,7 @@ local journal = {}
 
 ---@class phub.once.head
 ---@field message phub.once.input
----@field version? 2|3|4  see rules.lua. Absent if 0.2.0 has begun the journal
+---@field version? 2|3|4|5  see rules.lua. Absent if 0.2.0 has begun the journal
 ---@field error? string  why the callback is suspended
 ---@field place? string  the program's line of the last error, since 0.5.0
 ---@field attempts? integer
@@ -107,7 +107,7 @@ function journal.begin(self, run)
   end
   if run.rules.recorded_times then note_beginning(run) end
   if run.message.timer then run.message.due = core.once_saved_due(self.pid, run.message.timer) end
-  self.journal = { head = rules.new_head(self, run), entries = {} }
+  self.journal = { head = rules.new_head(run), entries = {} }
   self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
 end
 
