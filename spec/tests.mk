@@ -223,6 +223,7 @@ lint: deps
 	@echo '  clang-format'; clang-format --dry-run -Werror $(C_FILES)
 	@echo '  luacheck'; luacheck --quiet --no-color $(LUA_CHECKED)
 	@$(LUA) .ci/lua_layers.lua
+	@$(LUA) .ci/replay_rules.lua
 	@$(MAKE) --no-print-directory lint-types lint-layers
 lint-types:
 	@echo '  lua-language-server'; LUA='$(LUA)' .ci/luals
