@@ -201,8 +201,14 @@ function Process:write(text)
   self.stdin:write(text)
 end
 
+--- Closing would drop what the pipe has not taken yet, so it waits for that.
 function Process:close_stdin()
-  if not self.stdin:is_closing() then self.stdin:close() end
+  local stdin = self.stdin
+  local function close()
+    if not stdin:is_closing() then stdin:close() end
+  end
+  if stdin:is_closing() or stdin:get_write_queue_size() == 0 then return close() end
+  stdin:shutdown(close)
 end
 
 --- Sends a signal: "kill", "stop", "cont", "term", ...

@@ -14,6 +14,13 @@ describe("support: os_process", function()
     assert.same({ code = 3 }, p:wait())
   end)
 
+  it("delivers more input than a pipe holds before it closes stdin", function()
+    local p = os_process.lua [[ print(#io.read "a") ]]
+    p:write(("x"):rep(4000000))
+    p:close_stdin()
+    assert.equal("4000000", p:line())
+  end)
+
   it("stops, continues and kills", function()
     local p = os_process.lua [[ while true do print(os.clock()) io.flush() end ]]
     p:line()
