@@ -74,30 +74,79 @@ local function check_waits(node)
   await_reply(node, "submitted, waited, it is late", "notes:open", "list")
 end
 
--- What a replay in 0.9.0 makes of each journal. Later rules apply only to later runs.
+-- What a replay in each release makes of its journals. Later rules apply only to later runs.
 local OUTCOMES = {
-  steps = "recorded assigned",
-  upvalue = "unset",
-  alias = "labelled",
-  rows = "100 rows",
-  reason = "false nil",
-  null = '{"name":"ann"}',
-  addresses = "2 steps",
+  ["0.9.0"] = {
+    steps = "recorded assigned",
+    upvalue = "unset",
+    alias = "labelled",
+    rows = "100 rows",
+    reason = "false nil",
+    null = '{"name":"ann"}',
+    addresses = "2 steps",
+  },
+  ["0.10.0"] = {
+    steps = "recorded assigned",
+    upvalue = "set",
+    alias = "labelled shipped",
+    rows = "101 rows",
+    reason = "nil refused: bank:charge has refused the call (declined)",
+    null = '{"name":"ann","phone":null}',
+  },
 }
 
-local function check_journals(node)
-  for name, outcome in pairs(OUTCOMES) do await_reply(node, outcome, "job:" .. name, "get") end
-  await_reply(node, ("worked"):rep(8, ", "), "notes:jobs", "list")
-  await_reply(node, OUTCOMES.rows, "notes:rows", "list")
-  await_reply(node, OUTCOMES.null, "notes:null", "list")
+local function check_journals(node, release)
+  local outcomes = OUTCOMES[release]
+  local jobs = 1 -- job:key
+  for name, outcome in pairs(outcomes) do
+    await_reply(node, outcome, "job:" .. name, "get")
+    jobs = jobs + 1
+  end
+  await_reply(node, ("worked"):rep(jobs, ", "), "notes:jobs", "list")
+  await_reply(node, outcomes.rows, "notes:rows", "list")
+  await_reply(node, outcomes.null, "notes:null", "list")
   await_reply(node, "began", "notes:key", "list")
 
   local is_stored_key = {}
-  for key in io.lines(SAMPLES:format "0.9.0" .. "keys.txt") do is_stored_key[key] = true end
+  for key in io.lines(SAMPLES:format(release) .. "keys.txt") do is_stored_key[key] = true end
   eventually(function()
     local key = json.decode(phub("call", "--json", "--at", node.name, "job:key", "get"))
     return is_stored_key[key], key
   end, gateway.MS)
+end
+
+-- The casts of a task of 0.10.0 stay in its journal through sleeps, steps and calls to other actors.
+local function check_unsent_casts(node)
+  await_reply(node, "awake", "notes:lasting awake", "list")
+  await_reply(node, "welcome, tips", "notes:ending", "list")
+  eventually(function() return node.process.errors:find "has refused the task refusing" end, gateway.MS)
+  await_reply(node, "", "notes:refusing", "list")
+  await_reply(node, "", "notes:lasting", "list")
+  await_reply(node, true, "campaign:lasting", "cancel")
+  await_reply(node, "welcome, tips", "notes:lasting", "list")
+end
+
+local CHORES = {
+  unnamed = "charged shipped",
+  unsettled = "settled",
+  find = "lamp vase of 3", -- a new find would lack the lamp
+  schedules = "scheduled",
+  loop = "refused",
+}
+
+local function check_chores(node)
+  for name, outcome in pairs(CHORES) do await_reply(node, outcome, "chore:" .. name, "get") end
+  await_reply(node, ("worked"):rep(5, ", "), "notes:chores", "list")
+  await_reply(node, "began", "notes:unsettled", "list")
+  await_reply(node, 1, "till:main", "count_keys")
+  await_reply(node, "", "notes:loop", "list")
+end
+
+-- Each commits the recorded price. Its change to a listed row is dropped, and its cleared default returns.
+local function check_runs_without_effects(node)
+  for _, name in ipairs { "listed", "refused", "cleared", "unnamed" } do
+    await_reply(node, "price 30, coupon 10, bill open", "cart:" .. name, "get")
+  end
 end
 
 -- As text, 0.10.0 would come before 0.9.0.
@@ -121,7 +170,12 @@ local function check(release, storage)
   if minor >= 9 then
     check_limits(node)
     check_waits(node)
-    check_journals(node)
+    check_journals(node, release)
+  end
+  if minor >= 10 then
+    check_unsent_casts(node)
+    check_chores(node)
+    check_runs_without_effects(node)
   end
   phub("status", "--at", node.name)
   assert.is_true(call "end_long_trial")
@@ -131,7 +185,10 @@ end
 
 local function copy_directory(release)
   local folder = folders.new()
-  folders.write(folder .. "/hub.db", folders.read(SAMPLES:format(release) .. "hub.db"))
+  local names = minor_of(release) >= 10 and { "hub.db", "state-fields" } or { "hub.db" }
+  for _, name in ipairs(names) do
+    folders.write(folder .. "/" .. name, folders.read(SAMPLES:format(release) .. name))
+  end
   return folder
 end
 
@@ -154,7 +211,7 @@ teardown(function()
   gateway.finish()
 end)
 
-for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0" } do
+for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0" } do
   local samples = SAMPLES:format(release)
 
   describe(("rows, keys, schedules and tasks of %s continue"):format(release), function()
@@ -176,6 +233,7 @@ local BEFORE_ORDERS = {
   ["0.7.0"] = "2025-11-25T12:00:04.4Z",
   ["0.8.0"] = "2025-11-25T12:00:06Z",
   ["0.9.0"] = "2025-11-25T12:00:05Z",
+  ["0.10.0"] = "2025-11-25T12:00:10Z",
 }
 
 for release, before_orders in pairs(BEFORE_ORDERS) do
