@@ -14,6 +14,9 @@ local function setup(kind)
     word = function() return "done", "busy" end,
     error_after_reply = function() return 1, select(2, phub.call("h", "nobody", 1)) end,
     table = function() return nil, { n = 2 } end,
+    error_table = function() return nil, { code = "no_funds" } end,
+    empty_table = function() return nil, {} end,
+    other_table = function() return true, { code = "new" } end,
     only_word = function() return "busy" end,
     only_false = function() return false end,
     only_number = function() return 7 end,
@@ -82,6 +85,19 @@ local function describe_kind(kind)
         "cast has returned false" } do
         assert.matches("handle_" .. text .. " in the place of a new state", log())
       end
+    end)
+
+    it("fails a call that returns nil and a table without any key of the state", function()
+      local after = seen("call", "error_table", SAME)
+      assert.equal("exit", after.err.code)
+      assert.same(SAME, after.state)
+      assert.matches("results_fixture.lua:%d+: handle_call has returned nil and a table .*gen_server.refusing", log())
+    end)
+
+    it("takes such a table after a reply, or if it or the state is empty", function()
+      assert.same({ reply = true, state = { code = "new" } }, seen("call", "other_table", SAME))
+      assert.same({ state = {} }, seen("call", "empty_table", SAME))
+      assert.same({ state = { code = "no_funds" } }, seen("call", "error_table", {}))
     end)
 
     it("takes any new state if it has begun with another value", function()

@@ -6,8 +6,12 @@ local server_advice = require "phub.internal.server_advice"
 
 local server_results = {}
 
+local next = core.unordered_next
+
 local TAG = "%s has returned the tag %q before its state. It returns only a new state, or nothing"
 local LATE_REFUSAL = "%s has returned gen_server.refusing after a reply. Return it as the first result"
+local UNRELATED = "%s has returned nil and a table that shares no key with the state, which it would replace. To " ..
+  "refuse with that table, return gen_server.refusing(t). To replace the state, return a reply other than nil"
 local ERROR_AS_STATE = "%s has returned an error as its new state, as `return phub.call(...)` does if the call " ..
   "fails. To pass it on, return gen_server.refusing(err): %s"
 
@@ -42,6 +46,18 @@ local function new_state(module, callback, keeps_table, is_saved, state)
   return state
 end
 
+--- True if both are tables with contents, and have no key in common.
+---@param old any
+---@param new any
+---@return boolean
+local function is_unrelated(old, new)
+  if type(old) ~= "table" or type(new) ~= "table" then return false end
+  for key in next, new do
+    if rawget(old, key) ~= nil then return false end
+  end
+  return next(old) ~= nil and next(new) ~= nil
+end
+
 ---@param first any
 ---@param second any
 ---@return string?  nil if the first result may be a value
@@ -66,12 +82,13 @@ end
 ---@param callback "handle_call"|"handle_cast"|"handle_info"|"alter_handover_state"
 ---@param keeps_table boolean  `init` has returned a table, and the state is one
 ---@param is_saved boolean  the server is a durable child
+---@param state any  the present one; nil allows any table to replace it
 ---@param first any
 ---@param second any
 ---@param details any  of a refusal
 ---@return any first  the reply of handle_call, or the new state
 ---@return any second  the new state of handle_call
-function server_results.interpret(module, callback, keeps_table, is_saved, first, second, details)
+function server_results.interpret(module, callback, keeps_table, is_saved, state, first, second, details)
   if callback ~= "handle_call" then
     local tag = second ~= nil and tag_of(first, second)
     if tag then fail(module, callback, TAG, tag) end
@@ -81,7 +98,9 @@ function server_results.interpret(module, callback, keeps_table, is_saved, first
   if refused then return refused end
   if refusal.is(second) then fail(module, callback, LATE_REFUSAL) end
   if first == "reply" or first == "noreply" then server_advice.returns_tag(module, callback, first) end
-  return first, new_state(module, callback, keeps_table, is_saved, second)
+  local new = new_state(module, callback, keeps_table, is_saved, second)
+  if first == nil and is_unrelated(state, new) then fail(module, callback, UNRELATED) end
+  return first, new
 end
 
 core.set_result_interpreter(server_results.interpret)

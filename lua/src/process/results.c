@@ -13,6 +13,8 @@ static bool keeps_table(lua_State *L, const lph_task *t, int state) {
 /* True if the value at idx, in the place of the new state, is simply that. */
 static bool is_ordinary(lua_State *L, const lph_task *t, int idx, int state) {
   if (lua_istable(L, idx)) {
+    bool follows_nil = idx == state + 2 && lua_isnil(L, idx - 1);
+    if (follows_nil && !lua_rawequal(L, idx, state)) return false; /* it may be meant as a reason */
     int kind = lph_table_kind(t->ctx, L, idx);
     return kind < 0 ? !lph_is_refusal(L, idx) : kind != LPH_KIND_ERROR;
   }
@@ -22,7 +24,7 @@ static bool is_ordinary(lua_State *L, const lph_task *t, int idx, int state) {
 
 int lph_interpret_results(lua_State *L, const lph_task *t, const char *callback, int msgh,
                           int module, int state) {
-  enum { CONTEXT = 4 }; /* arguments before the results */
+  enum { CONTEXT = 5 }; /* arguments before the results */
   int idx = t->request->cls == PH_C_CALL ? state + 2 : state + 1;
   if (is_ordinary(L, t, idx, state)) return LUA_OK;
   luaL_checkstack(L, CONTEXT + 1, NULL);
@@ -31,6 +33,7 @@ int lph_interpret_results(lua_State *L, const lph_task *t, const char *callback,
   lua_pushstring(L, callback);
   lua_pushboolean(L, keeps_table(L, t, state));
   lua_pushboolean(L, t->proc->p->saves);
+  lua_pushvalue(L, state);
   lua_rotate(L, state + 1, CONTEXT + 1);
   return lua_pcall(L, CONTEXT + LPH_RESULTS, LPH_RESULTS, msgh);
 }

@@ -11,7 +11,7 @@ local MARKED = trial 'if actor.changed "crm" then send "crm" end'
 local SETTLED = trial 'assert(actor.changed("crm", "settled")) send "crm"'
 local NEW = trial 'send "crm"'
 
-for _, version in ipairs { 3, 4 } do
+for _, version in ipairs { 3, 5 } do
   describe(("actor.changed in a journal of version %d"):format(version), function()
     local options = { version = version }
 

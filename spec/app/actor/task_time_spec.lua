@@ -4,7 +4,7 @@ local begin = require "spec.app.support.deployed_task".begin
 
 local TRIAL = 'send "a" sleep(6 * MINUTE) send "b"'
 
-for _, version in ipairs { 3, 4 } do
+for _, version in ipairs { 3, 5 } do
   describe(("a sleep in a journal of version %d"):format(version), function()
     local options = { version = version }
 
@@ -185,7 +185,7 @@ describe("a sleep of unchanged code whose length comes from outside the journal"
   end)
 end)
 
-for _, version in ipairs { 3, 4 } do
+for _, version in ipairs { 3, 5 } do
   describe(("pauses that a deploy adds at a passed place of a journal of version %d"):format(version), function()
     it("are skipped with one line in the log", function()
       local task <close> = begin(TRIAL, { version = version })

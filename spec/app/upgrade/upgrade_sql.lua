@@ -11,6 +11,10 @@ local tree = assert(arg[1], "which other tree?")
 
 local APP = [[
   local actor = require "phub.actor"
+  -- As beside a member of the previous release, which replays only the journals that are begun then.
+  if require "phub"._VERSION == %q then
+    require "phub.internal.release".expects_members_before = function() return true end
+  end
   local db = require "phub.sql".pool(%q, { timeout = 600000 })
   local Order = actor("order", {})
   function Order:place()
@@ -45,7 +49,7 @@ local ok, err = pcall(function()
       as 'begin lock gate; return null; end';
     create constraint trigger pass after insert on orders initially deferred for each row execute function pass()]]
   local file = folders.new() .. "/app.lua"
-  folders.write(file, APP:format(postgres.url))
+  folders.write(file, APP:format(require "phub"._VERSION, postgres.url))
   local node = gateway.serve(file, { tree = tree }):await_ready()
   for number, next_tree in ipairs { false, tree } do
     crash_in_commit(node, "order:" .. number)

@@ -33,7 +33,8 @@ end
 
 local function interpret(self, name, ...)
   local keeps_table = core.server_began_table() and type(self.state) == "table"
-  return server_results.interpret(self.module, name, keeps_table, true, ...)
+  local state = self.run.rules.related_states and self.state or nil
+  return server_results.interpret(self.module, name, keeps_table, true, state, ...)
 end
 
 -- Returns the reply and the new state.

@@ -8,7 +8,7 @@ local tree, rule = assert(arg[1], "which built tree?"), assert(arg[2], "which ru
 local sample = "spec/app/samples/rules/" .. rule
 
 local ok, err = xpcall(function()
-  local node = gateway.serve(sample .. ".lua", { tree = tree }):await_ready()
+  local node = gateway.serve(sample .. ".lua", { tree = tree, secret = gateway.SECRET }):await_ready()
   local function phub(...)
     local process = gateway.phub({ ... }, { env = { PHUB_NODE = node.name } }, tree)
     assert(process:wait(gateway.MS).code == 0, process.errors)
