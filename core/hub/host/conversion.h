@@ -7,7 +7,7 @@
  *
  * After a partition, another node may still run a plain instance of that start. It ends the
  * instance as soon as it learns of the durable spec. Callers wait until it has: see
- * ph_hub_may_lose_call.
+ * ph_row_may_lose_call.
  *
  * The host finds the child's node: lua/phub/hub/conversion.lua. */
 #ifndef PH_HUB_CONVERSION_H
@@ -18,7 +18,7 @@
 /* ---- On the node that sends a message with a durable spec */
 
 /* True if that instance of the child may not be durable, so that it must not get the call yet. */
-bool ph_hub_may_lose_call(ph_hub *h, const char *id, size_t len, ph_pid pid);
+bool ph_row_may_lose_call(ph_row *r, ph_pid pid);
 /* A child cannot wait for its own conversion. */
 bool ph_child_has_id(const ph_child *c, const ph_hub *h, const char *id, size_t len);
 /* Every node that has the child has said that its instance is durable. */

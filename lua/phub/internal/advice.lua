@@ -81,6 +81,14 @@ local rules = { failed = advice.failed }
 ---@param text string  which names its place
 function rules.warn(text) program.advise(nil, (text:gsub("%%", "%%%%"))) end
 
+--- A cast or a send has a spec with exactly_once, which its child lacks. Logs the first such child of each hub.
+---@param hub string
+---@param id string
+function rules.lacks_exactly_once(hub, id)
+  program.warn_once("hub " .. hub, "child %s runs without exactly_once, but gets a message whose spec has it. " ..
+    "Restart the children with the new spec, as restart_child does, and then deploy their callers", id)
+end
+
 local IS_MISTAKE = { invalid_option = true, invalid_config = true, invalid_child_spec = true, not_serialisable = true }
 
 --- A child's first start has failed. A reason that its start function has chosen is the program's own business.

@@ -149,12 +149,19 @@ local function conclude(self, run, number, result)
   return entry.outcome
 end
 
+local NOT_EXACTLY_ONCE = "child %s is not exactly_once, so a replay would repeat this call: call it inside " ..
+  "gen_server.step, or give it exactly_once = true"
+local LACKS_FIELD = "child %s runs without it. Restart the children with the new spec, as restart_child does, and " ..
+  "then deploy their callers"
+
 --- The error for a call to a child without exactly_once.
----@param id string
+---@param target string|phub.hub_child_spec
 ---@return phub.error
-function actions.wrong_target(id)
-  return core.error("invalid_argument", ("child %s is not exactly_once, so a replay would repeat this call: call it " ..
-    "inside gen_server.step, or give it exactly_once = true"):format(id))
+function actions.wrong_target(target)
+  if type(target) == "table" and target.exactly_once then
+    return (select(2, core.refuse("invalid_child_spec", "exactly_once", LACKS_FIELD:format(target.id))))
+  end
+  return core.error("invalid_argument", NOT_EXACTLY_ONCE:format(values.id_of(target)))
 end
 
 ---@param self phub.once.instance
@@ -171,8 +178,8 @@ function actions.call(self, run, message, refusal)
   journal.write(self, run)
   local result = await(self, run, number, self:or_crash(send, self, run, entry, message))
   if result.tag == "plain" then
-    journal.amend_last(run, "refusal", actions.wrong_target(entry.child))
-    error(actions.wrong_target(entry.child), 0)
+    journal.amend_last(run, "refusal", actions.wrong_target(message.to))
+    error(actions.wrong_target(message.to), 0)
   end
   return conclude(self, run, number, result)
 end
@@ -182,9 +189,10 @@ end
 ---@param items table<integer, phub.once.item>  the open calls, by the numbers of their entries
 local function await_all(self, run, first, last, items)
   local function settle(number, result)
+    local target = items[number].message.to
     items[number] = nil
     if result.tag == "plain" then
-      result = outbox.answered { error = actions.wrong_target(run.entries[number].child), unchanged = true }
+      result = outbox.answered { error = actions.wrong_target(target), unchanged = true }
     end
     conclude(self, run, number, result)
   end

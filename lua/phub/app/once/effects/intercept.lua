@@ -124,7 +124,8 @@ local function nested_call(self, run, hub, target, message, options)
   end
   local outgoing, err = prepare("call", hub, target, message, options)
   if not outgoing then return nil, err end
-  local refusal = missing_hub(self, hub) or is_exactly_once(hub, target) == false and actions.wrong_target(id) or nil
+  local refusal = missing_hub(self, hub)
+  if not refusal and is_exactly_once(hub, target) == false then refusal = actions.wrong_target(target) end
   return values.result(actions.call(self, run, outgoing, refusal))
 end
 
