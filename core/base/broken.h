@@ -286,7 +286,9 @@
     "a child that has ended for good runs again") \
   X(HANDED_OVER, "an instance speaks for its child after it has handed over its state", \
     "a started child is gone") \
-  X(NO_ANSWER, "a leaver keeps a state for which its strategy names no node", "a state is lost") \
+  X(NO_ANSWER, "a leaver keeps a state for which its strategy has failed", "a state is lost") \
+  X(NOWHERE, "a leaver takes an empty answer for a failure of its strategy", \
+    "a child runs on a node that its strategy excludes") \
   X(GUIDED_DRAINED, "a guided child does not start on a drained node", "a child does not start") \
   X(AFTER_STOP, "a message may go to a child that its node has asked to stop", \
     "a message for the next child of that id is lost") \

@@ -7,8 +7,9 @@
  * children that have fewer instances than they should.
  *
  * A child whose answer is wrong has no place: a first start fails, a child that runs stays. The
- * strategy is asked again a little later, or much later if it took long. A leaving node cannot keep
- * a state, so it chooses a node by hashing, which passes the child on if it has a better answer.
+ * strategy is asked again a little later, or much later if it took long. An answer without nodes
+ * means nowhere, also on a leaving node. But if the strategy has failed there, it has not answered.
+ * That node cannot keep a state, so it chooses a node by hashing, which passes the child on.
  *
  * Nodes may have different answers, when these rest on something that is not the same everywhere.
  * Then a child stays where one of them has put it, for they would pass it on for ever. This node
@@ -27,7 +28,8 @@ typedef struct answer {
   uint64_t until; /* PH_NEVER, or when to ask again, ns */
   ph_bytes *why;  /* it has no place: a packed text, or NULL */
   size_t n;
-  uint16_t at[]; /* places in ring->nodes */
+  bool has_failed; /* the strategy has not answered at all */
+  uint16_t at[];   /* places in ring->nodes */
 } answer;
 
 /* Each node counts its own starts, and a new spec raises the clock of a start. */
@@ -74,7 +76,7 @@ static answer *find(ph_hub *h, const ph_row *r) {
   return NULL;
 }
 
-static void keep(ph_hub *h, const ph_ask *ask, uint64_t took) {
+static void keep(ph_hub *h, const ph_ask *ask, bool has_failed, uint64_t took) {
   size_t n = ask->wrong ? 0 : ask->n;
   answer *a = ph_index_new(&h->placement.answers, ask->hash, sizeof *a + n * sizeof *a->at);
   if (!a) {
@@ -84,6 +86,7 @@ static void keep(ph_hub *h, const ph_ask *ask, uint64_t took) {
   *a = (answer){.id = ask->hash, .start = ask->start, .until = PH_NEVER, .n = n};
   memcpy(a->at, ask->at, n * sizeof *a->at);
   if (n > 0) return;
+  a->has_failed = has_failed;
   a->why = ph_bytes_ref(ask->why);
   a->until = ph_due(h->env, WRONG_MS) + PATIENCE * took;
 }
@@ -185,6 +188,7 @@ static void ask(ph_hub *h, const ph_row *r) {
   const ph_distribution *d = ph__distribution(h);
   void *self = ph__self(h, PH_DISTRIBUTION);
   ph_ask asks[AT_ONCE];
+  bool has_failed[AT_ONCE] = {};
   if (ph_index_count(&h->placement.answers) >= 2 * ph_index_count(&h->registry.rows) + SPARE)
     ph__answers_free(h); /* most of them are about children that have ended */
   size_t n = collect(h, r, asks), nodes = h->placement.ring.node_count;
@@ -200,16 +204,17 @@ static void ask(ph_hub *h, const ph_row *r) {
   uint64_t began = ph_now(h->env);
   h->placement.asking = true;
   /* What it says of one child is no reason for the others to have no place. */
-  if (!d->ask(self, h, asks, n) && n > 1)
+  has_failed[0] = !d->ask(self, h, asks, n);
+  if (has_failed[0] && n > 1)
     for (size_t i = 0; i < n; i++) {
       asks[i].n = 0;
       asks[i].wrong = false;
-      (void)d->ask(self, h, &asks[i], 1);
+      has_failed[i] = !d->ask(self, h, &asks[i], 1);
     }
   h->placement.asking = false;
   uint64_t took = ph_now(h->env) - began;
   for (size_t i = 0; i < n; i++) {
-    keep(h, &asks[i], took);
+    keep(h, &asks[i], has_failed[i], took);
     ph_bytes_unref(h->env, asks[i].why);
   }
   ph_free(h->env, at);
@@ -273,7 +278,8 @@ size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_me
       a = find(h, r);
     }
     for (; a && n < a->n && n < max; n++) out[n] = h->placement.ring.nodes[a->at[n]].user;
-    if (n == 0 && must_pass_state_on(h, r))
+    bool is_unanswered = !a || a->has_failed || PH_BROKEN(NOWHERE);
+    if (n == 0 && is_unanswered && must_pass_state_on(h, r))
       n = ph_ring_firsts(&h->placement.ring, r->hash, max, (void **)out);
   }
   if (!stay && n > 0 && out[0] != &h->self && is_fresh(h, r)) {

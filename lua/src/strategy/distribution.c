@@ -23,6 +23,7 @@ typedef struct question {
   ph_hub *h;
   ph_ask *asks;
   size_t n;
+  bool has_returned; /* the method has not failed, although its result may be wrong */
 } question;
 
 static void push_nodes(lua_State *L, ph_hub *h) { /* those that children may run on */
@@ -117,8 +118,9 @@ static void take_nodes(lua_State *L, const question *q, ph_ask *a) {
 }
 
 static void take_answers(lua_State *L, void *arg) {
-  const question *q = arg;
+  question *q = arg;
   int answers = lua_gettop(L) - 1;
+  q->has_returned = true;
   if (!lua_istable(L, answers))
     luaL_error(L, "it returned a %s instead of a table { [child id] = { node names } }",
                luaL_typename(L, answers));
@@ -130,7 +132,7 @@ static void take_answers(lua_State *L, void *arg) {
 }
 
 static bool belongs_to(void *self, ph_hub *h, ph_ask *asks, size_t n) {
-  question q = {self, lph_own_of(self), h, asks, n};
+  question q = {.s = self, .own = lph_own_of(self), .h = h, .asks = asks, .n = n};
   char why[LPH_TEXT], text[LPH_TEXT];
   lph_method m = {.own = q.own,
                   .name = "belongs_to",
@@ -142,8 +144,9 @@ static bool belongs_to(void *self, ph_hub *h, ph_ask *asks, size_t n) {
   snprintf(why, sizeof why, "it was ended");
   if (lph_own_ask(&m)) return true;
   snprintf(text, sizeof text, "%s.belongs_to has failed: %.900s", q.own->name, why);
-  if (n == 1) ph_ask_refuse(h, asks, text);
-  return false;
+  if (n > 1) return false;
+  ph_ask_refuse(h, asks, text);
+  return q.has_returned;
 }
 
 static int begin(void *self, ph_hub *h) {

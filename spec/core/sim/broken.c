@@ -95,6 +95,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_HANDED_OVER] = HISTORIES(SIM_STATES | SIM_LEAVES, 50),
     [PH_BREAK_LEAVERS_VOTES] = TEST(VOTES, leavers_that_time_out_with_children_leave_a_quorum),
     [PH_BREAK_NO_ANSWER] = TEST(NO_PLACE, a_leaver_whose_strategy_fails_passes_its_states_on),
+    [PH_BREAK_NOWHERE] = TEST(NO_PLACE, a_leaver_starts_no_child_where_its_strategy_allows_none),
     [PH_BREAK_GUIDED_DRAINED] = TEST(NO_PLACE, a_guided_child_starts_on_its_drained_node),
     [PH_BREAK_AFTER_STOP] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),
     [PH_BREAK_ENDED_READER] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),

@@ -25,6 +25,9 @@ end
 local function keeps_states(plan, hub)
   local strategies = hub.strategies
   local always_runs = strategies.partition_tolerance.name == "divergence" and not hub.is_guided
+  local distribution = strategies.distribution
+  local may_answer_nowhere = distribution.name == "custom_distribution" and not distribution.options.only_raises
+  if may_answer_nowhere then return false end
   return plan.is_gentle and hub.factor == 1 and always_runs and strategies.migration.options.handover
 end
 

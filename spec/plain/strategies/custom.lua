@@ -27,7 +27,8 @@ local FAILURES = {
 
 local function unreliable(method)
   return function(self, ...)
-    if fails(self.options) then return draw.one(FAILURES)() end
+    local kinds = self.options.only_raises and #FAILURES - 1 or #FAILURES
+    if fails(self.options) then return FAILURES[math.random(kinds)]() end
     return method(self, ...)
   end
 end
@@ -117,7 +118,7 @@ return {
     end },
 
   { kind = "distribution", name = "custom_distribution", weight = 2, recover = phub.ask_again,
-    draw = with_failures(function() return { sticky = chance(0.3) } end),
+    draw = with_failures(function() return { sticky = chance(0.3), only_raises = chance(0.5) } end),
     make = function(options)
       return { name = "unreliable", options = options, sticky = options.sticky, init = nothing,
         belongs_to = unreliable(belongs_to), children_init = unreliable(function() return true end) }

@@ -52,6 +52,51 @@ static void a_leaver_whose_strategy_fails_passes_its_states_on(void **state) {
   leave_without_answers("hot_swap handover=true");
 }
 
+static const char *only_node; /* the one on which `pinning` allows children */
+
+static bool ask_pinning(void *self, ph_hub *h, ph_ask *asks, size_t n) {
+  (void)self;
+  for (size_t i = 0; i < n; i++)
+    if (!ph_ask_node(h, &asks[i], only_node, strlen(only_node))) ph_ask_refuse(h, &asks[i], "none");
+  return true;
+}
+
+static const ph_distribution pinning = {
+    .is = {.name = "pinning", .version = 1}, .place = ph__place_asked, .ask = ask_pinning};
+
+static void count_losses(void *ctx, hs_node *n, int level, const char *line) {
+  (void)n, (void)level;
+  *(int *)ctx += strstr(line, "loses its state: no other node can have it") != NULL;
+}
+
+static void leave_as_last_of_group(const char *migration) {
+  int losses = 0;
+  hs *s = hs_new(1);
+  s->hooks = (hs_hooks){.ctx = &losses, .log = count_losses};
+  s->config.own[PH_DISTRIBUTION] = &pinning.is;
+  hs_strategy(s, PH_DISTRIBUTION, pinning.is.name);
+  hs_strategy(s, PH_MIGRATION, migration);
+  hs_form(s, 3);
+  only_node = s->n[1].name;
+  hs_start_all(s, 0, 0, KIDS, "ok");
+  assert_int_equal(hs_live_on(s, 1, KIDS), KIDS);
+  hs_leave(s, 1);
+  hs_ms(s, 3000); /* far less than its time to leave */
+  assert_true(s->n[1].stopped);
+  hs_ms(s, 30000);
+  for (int id = 0; id < KIDS; id++) assert_int_equal(s->starts[id], 1);
+  assert_int_equal(s->running, 0);
+  assert_int_equal(hs_known(s, 0), KIDS);
+  assert_int_equal(losses, KIDS);
+  hs_free(s);
+}
+
+static void a_leaver_starts_no_child_where_its_strategy_allows_none(void **state) {
+  (void)state;
+  leave_as_last_of_group("cold_swap handover=true");
+  leave_as_last_of_group("hot_swap handover=true");
+}
+
 static void on_drained(ph_drain *d) {
   (void)d;
 }
@@ -101,6 +146,7 @@ static void the_last_guided_replica_stays_on_its_drained_node(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_leaver_whose_strategy_fails_passes_its_states_on),
+      cmocka_unit_test(a_leaver_starts_no_child_where_its_strategy_allows_none),
       cmocka_unit_test(a_guided_child_starts_on_its_drained_node),
       cmocka_unit_test(the_last_guided_replica_stays_on_its_drained_node),
   };
