@@ -289,6 +289,9 @@
   X(NO_ANSWER, "a leaver keeps a state for which its strategy has failed", "a state is lost") \
   X(NOWHERE, "a leaver takes an empty answer for a failure of its strategy", \
     "a child runs on a node that its strategy excludes") \
+  X(STATE_ROOM, "a state is sent although the link's queue is full", "the connection is closed") \
+  X(STATE_LINK, "a state counts as received although its link has broken", \
+    "a state is lost silently") \
   X(GUIDED_DRAINED, "a guided child does not start on a drained node", "a child does not start") \
   X(AFTER_STOP, "a message may go to a child that its node has asked to stop", \
     "a message for the next child of that id is lost") \

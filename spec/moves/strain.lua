@@ -1,5 +1,5 @@
--- Plans under strain: slow and failing callbacks, standbys and short stops. The manual lets such moves interrupt a child,
--- so only checks/survival.lua judges them.
+-- Plans under strain: slow and failing callbacks, large states, standbys and short stops. The manual lets such moves
+-- interrupt a child, so only checks/survival.lua judges them.
 local draw = require "spec.plain.draw"
 
 local strain = {}
@@ -7,6 +7,8 @@ local strain = {}
 local BRISK = { init = 100, prepare = 30, alter = 100, terminate = 100 }
 local SLOW = { init = 8000, prepare = 1500, alter = 2500, terminate = 4000 }
 local OVERLAPPING = { "leave", "leave", "drain", "undrain", "migrate", "defer" }
+local BALLAST = 240000 -- bytes in each handover, so that five of them would overflow the queue of a link
+local NARROW_LINKS = { max_message = 256 * 1024, max_queue = 1024 * 1024 }
 
 -- `delays` has the most ms of each callback.
 local PACES = {
@@ -30,6 +32,8 @@ local function draw_settings(plan, pace)
   plan.min_members = plan.quorum and 3 or 1
   plan.nodes = plan.min_members + math.random(0, 2)
   plan.stop_ms = pace.has_short_stops and draw.pick(1500, 4000, 12000) or nil
+  plan.ballast = draw.chance(0.3) and BALLAST or nil
+  plan.node = plan.ballast and NARROW_LINKS
 end
 
 --- Timer and subscription are made outside `init`, so a new instance has them only if they have moved.

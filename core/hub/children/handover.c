@@ -167,6 +167,20 @@ void ph__moves_avoid(ph_hub *h, const ph_nodeent *node) {
   }
 }
 
+/* Later acknowledgements say nothing about these states. The next agreed view repeats them. */
+void ph__moves_reset(ph_hub *h, const ph_nodeent *node) {
+  PH_EACH(ph_move, m, &h->moves.all, all) {
+    bool has_sent = m->state && (m->step == PH_AWAITS_PREPARED || m->step == PH_AWAITS_TAKEN);
+    if (m->peer != node || !has_sent || PH_BROKEN(STATE_LINK)) continue;
+    m->owes_state = true;
+    /* At its deadline a leaver commits without an acknowledgement of the state. A new instance that
+     * waits already would take the repeated COMMIT for that of a move without a state. */
+    bool is_past_deadline = h->self.leaving && !ph__leave_left(h);
+    if (m->step == PH_AWAITS_TAKEN && m->how.hot && is_past_deadline)
+      ph__state_lost(h, m->child, "the connection has broken");
+  }
+}
+
 void ph__move_wake(ph_move *m) {
   if (ph_list_empty(&m->due)) ph_list_push(&m->hub->moves.due, &m->due);
   ph__kick(m->hub);

@@ -80,6 +80,7 @@ typedef struct ph_move {
   uint8_t refusals;     /* by new places, since this node began to leave */
   bool is_reported;     /* the state counts as lost */
   bool has_warned;      /* of a failed try */
+  bool owes_state;      /* the state has not been sent, or only over a link that has broken */
   bool committed_early; /* in this view, so that no answer to it can have been lost */
   bool answered;        /* the process that was asked has answered, or failed to: see err */
   bool late;            /* the timer has fired */
@@ -135,6 +136,8 @@ bool ph__is_standby(const ph_child *c); /* also after replication has ended */
 bool ph__delays_active(const ph_move *m);
 /* That node does not answer: moves there are given up, unless the child may run there already. */
 void ph__moves_avoid(ph_hub *h, const ph_nodeent *node);
+/* The link to that node has broken, so the states that were on their way may be lost. */
+void ph__moves_reset(ph_hub *h, const ph_nodeent *node);
 void ph__move_wake(ph_move *m);               /* the next turn looks at it */
 void ph__move_timer(ph_move *m, uint64_t ms); /* then it is late */
 /* The old place hears TAKEN once every member knows of the child here. That ends the move. */

@@ -359,6 +359,18 @@ static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
   return true;
 }
 
+/* A leaver that has no other place leaves its state with a stalled node, and reads no answer. */
+static void turn_down(ph_hub *h, ph_member *from, const ph_moving *x) {
+  ph__move_answer(h, from, x, PH_MOVE_REFUSED);
+  bool was_left_here = x->word == PH_MOVE_STATE && from->leaving && from->standing != PH_AWAKE;
+  if (!was_left_here || x->stands_by || !ph_hub_find(h, x->id, x->id_len)) return;
+  h->stats.lost_handovers++;
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: child %.*s may lose its state: it arrived while this node was stalled, and "
+          "cannot be taken over",
+          h->id, (int)x->id_len, x->id);
+}
+
 /* 0, or an error: there is no memory for it */
 static int take_state(ph_hub *h, const ph_member *from, ph_move *m, const ph_moving *x) {
   m->from_leaver = from->leaving;
@@ -398,8 +410,10 @@ static void merge(ph_hub *h, ph_member *from, const ph_row *r, const ph_moving *
   if (m) {
     m->number = x->number;
     ph__move_takes(h, m);
+  } else if (done) {
+    ph__move_answer(h, from, x, PH_MOVE_TAKEN);
   } else {
-    ph__move_answer(h, from, x, done ? PH_MOVE_TAKEN : PH_MOVE_REFUSED);
+    turn_down(h, from, x);
   }
 }
 
@@ -431,7 +445,7 @@ int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
       return 0;
     }
     if (!m && !begin(h, from, r, x)) {
-      ph__move_answer(h, from, x, PH_MOVE_REFUSED);
+      turn_down(h, from, x);
       return 0;
     }
     if (m) ph__arrival_says(m);

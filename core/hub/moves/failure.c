@@ -5,7 +5,7 @@
 
 bool ph__can_commit_early(const ph_move *m) {
   const ph_member *to = ph__move_peer(m);
-  return to && !ph__is_silent(to) && !ph__is_merge(m);
+  return to && !ph__is_silent(to) && !ph__is_merge(m) && !m->owes_state;
 }
 
 bool ph__must_commit(const ph_move *m) {

@@ -171,6 +171,7 @@ void ph__node_reset(ph_hub *h, ph_nodeent *n) {
   }
   m->gap = true;
   ph__dropouts_link_reset(h, m);
+  ph__moves_reset(h, n);
   ph__await_ranges(m);
   if (ph__runs_hub(m)) ph__mail_pin(h);
   ph__meet_again(h, m);

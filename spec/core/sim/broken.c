@@ -30,6 +30,7 @@
 #define ORDER    "core/hub/mail/test/test_order"
 #define ROUTE    "core/hub/mail/test/test_route"
 #define MOVE     "core/hub/moves/test/test_move"
+#define LARGE    "core/hub/moves/test/test_large_states"
 #define IN_ORDER "core/hub/requests/test/test_in_order"
 #define ROLLBACK "core/hub/requests/test/test_rollback"
 #define NO_PLACE "core/hub/placement/test/test_no_place"
@@ -96,6 +97,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_LEAVERS_VOTES] = TEST(VOTES, leavers_that_time_out_with_children_leave_a_quorum),
     [PH_BREAK_NO_ANSWER] = TEST(NO_PLACE, a_leaver_whose_strategy_fails_passes_its_states_on),
     [PH_BREAK_NOWHERE] = TEST(NO_PLACE, a_leaver_starts_no_child_where_its_strategy_allows_none),
+    [PH_BREAK_STATE_ROOM] = TEST(LARGE, states_wait_for_a_node_that_stalls),
+    [PH_BREAK_STATE_LINK] = TEST(LARGE, a_state_that_is_lost_behind_its_commit_is_logged),
     [PH_BREAK_GUIDED_DRAINED] = TEST(NO_PLACE, a_guided_child_starts_on_its_drained_node),
     [PH_BREAK_AFTER_STOP] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),
     [PH_BREAK_ENDED_READER] = TEST(IN_ORDER, a_message_after_a_stop_goes_to_the_next_child),

@@ -8,6 +8,7 @@ local plans = require "spec.moves.plan"
 local requests = require "spec.moves.node.requests"
 
 local HUBS = { "main", "other" }
+local JOURNAL_PAGE = 300
 
 local node = {
   start_clients = clients.start,
@@ -153,6 +154,11 @@ function node.hurry_clients(deadline) clients.hurry_until = deadline end
 
 function node.stop_clients() clients.is_stopped = true end
 
-function node.journal() return here.entries end
+--- The entries from `first` on. With large states, max_message is low, and allows only some at a time.
+function node.journal(first)
+  local is_paged = here.plan and here.plan.ballast
+  local last = is_paged and first + JOURNAL_PAGE - 1 or #here.entries
+  return table.move(here.entries, first, last, 1, { has_more = last < #here.entries })
+end
 
 return node

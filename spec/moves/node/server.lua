@@ -116,7 +116,7 @@ function converting.prepare_handover_state(state)
   here.delay "prepare"
   local would_crash = here.plan.children[state.id].durable
   if here.trouble() == "prepare" and not would_crash then error "trouble" end
-  return { wrapped = state }
+  return { wrapped = state, ballast = here.plan.ballast and ("x"):rep(here.plan.ballast) }
 end
 
 function converting.alter_handover_state(_, handed)

@@ -93,35 +93,6 @@ static void a_leaver_has_time_for_all_states(void **state) {
   }
 }
 
-static void note_closed(void *ctx, hs_node *n, int level, const char *line) {
-  (void)n, (void)level;
-  *(bool *)ctx |= strstr(line, "link closed") != NULL;
-}
-
-/* All states together are more than may wait for one node, and take longer than one may. */
-static void large_states_close_no_link(void **state) {
-  (void)state;
-  for (uint64_t seed = 50; seed < 54; seed++) {
-    bool closed = false;
-    hs *s = ct_new(seed, seed % 2);
-    s->window = 16384;
-    s->queue = 200000;
-    s->hooks = (hs_hooks){.ctx = &closed, .log = note_closed};
-    ct_form(s, 2);
-    ct_all_send(s, 2, 0);
-    hs_ms(s, 10);
-    ct.ballast = 60000;
-    ph_memnet_delay(s->net, 0, 1, 150000, 150000);
-    hs_leave(s, 1);
-    hs_ms(s, 60000);
-    ct.ballast = 0;
-    assert_true(s->n[1].stopped);
-    assert_false(closed);
-    ct_expect(s, 2, 1);
-    hs_free(s);
-  }
-}
-
 /* One of the nodes dies while children move. What moves between others keeps its state. */
 static void a_node_dies(int victim, bool hot) {
   for (uint64_t seed = 1; seed <= te_seeds(59); seed++) {
@@ -550,7 +521,6 @@ int main(void) {
       cmocka_unit_test(cold_children_leave_with_their_state),
       cmocka_unit_test(a_busy_node_loses_no_state),
       cmocka_unit_test(a_leaver_has_time_for_all_states),
-      cmocka_unit_test(large_states_close_no_link),
       cmocka_unit_test(either_place_may_die),
       cmocka_unit_test(a_child_on_its_way_runs_once_when_its_old_place_dies),
       cmocka_unit_test(children_that_are_started_anew_as_their_moves_commit_run_once),
