@@ -33,7 +33,7 @@ describe("terminate, when nobody takes the children over", function()
     assert(assert(hub:start_children(specs, { awaitable = true })):await():format())
     assert(hub:stop())
     assert.equal(ROOMS, #answers)
-    for _, answer in ipairs(answers) do assert.equal("no_child no_child", answer) end
+    for _, answer in ipairs(answers) do assert.equal("not_alive not_alive", answer) end
   end))
 end)
 

@@ -105,6 +105,65 @@ describe("a child of a leaving node", function()
   end)
 end)
 
+describe("a stopping hub that no member outlasts", function()
+  -- Every node asks for saved children in each way, until its hub has ended.
+  local function ask_during_stop(saved)
+    local codes = {}
+    _G.codes = codes
+    for _, target in ipairs { saved[1], saved[1].id, saved[2].id } do
+      for _, ask in ipairs { phub.call, phub.cast, phub.send } do
+        phub.process.spawn(function()
+          repeat
+            local _, err = ask("a", target, "get")
+            if err then codes[err.code] = true end
+            phub.process.sleep(1)
+          until not phub.is_alive "a"
+        end)
+      end
+    end
+    phub.process.sleep(20)
+    phub.process.spawn(phub.stop, "a")
+  end
+
+  for _, nodes in ipairs { 1, 3 } do
+    it("denies no saved child on " .. nodes .. " nodes", function()
+      local cluster <close> = testing.cluster { nodes = nodes, setup = define_worker }
+      local saved = { spec "one", spec "two" }
+      for _, node in ipairs(cluster) do node:run(start_hubs, "a") end
+      cluster:settle()
+      for _, child in ipairs(saved) do
+        child.durable = true
+        cluster[1]:run(function() assert(phub.call("a", child, "get", 20000)) end)
+      end
+      for _, node in ipairs(cluster) do
+        node:run(set, "ending", 500)
+        node:run(function() phub.process.spawn(ask_during_stop, saved) end)
+      end
+      cluster:sleep(60000)
+      local was_refused = false
+      for _, node in ipairs(cluster) do
+        local codes = node:run(function() return _G.codes end)
+        assert.is_nil(codes.no_child)
+        was_refused = was_refused or codes.not_alive
+      end
+      assert.is_true(was_refused)
+    end)
+  end
+
+  it("denies no unknown child either", function()
+    local cluster <close> = testing.cluster { nodes = 1, setup = define_worker }
+    local code = cluster[1]:run(function()
+      start_hubs "a"
+      assert(phub.call("a", spec "slow", "get"))
+      set("ending", 500)
+      phub.process.spawn(phub.stop, "a")
+      phub.process.yield()
+      return select(2, phub.call("a", "unknown", "get")).code
+    end)
+    assert.equal("not_alive", code)
+  end)
+end)
+
 describe("the requests of a leaving node", function()
   it("are completed, while new ones are refused", function()
     local cluster <close> = start_cluster(3)

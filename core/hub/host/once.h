@@ -11,7 +11,7 @@
 /* False if both sides of a partition may commit. An observer that sees no member cannot tell, and
  * leaves the answer to the node that would run the child. */
 bool ph_hub_is_linearizable(ph_hub *h);
-bool ph_hub_is_stopping(const ph_hub *h); /* it may then say PH_ENOCHILD of a child that exists */
+bool ph_hub_is_stopping(const ph_hub *h);
 
 /* A tag tells the starts of one id apart. Tags are odd, so an even number matches no start. With a
  * database, the tag is the token of the child's row instead (PH_DB_TOKEN). */

@@ -36,7 +36,7 @@ local function trace_ends()
   local child_await = core.child_await
   function core.child_await(hub, child, timeout)
     local runs, err = child_await(hub, child, timeout)
-    if not runs and err.code == "no_child" and not core.once_is_stopping(hub) then core.trace("absent", hub, child) end
+    if not runs and err.code == "no_child" then core.trace("absent", hub, child) end
     return runs, err
   end
 end

@@ -21,7 +21,7 @@ end
 
 --- True if the manual allows this error for a message that the child has not seen.
 local function may_be_refused(history, sent)
-  if sent.code == "no_child" and history.stop[1] then return true end
+  if sent.code == "no_child" then return history.stop[1] ~= nil end
   if sent.message.is_from_child then return false end
   local may_not_know_child = sent.message.number == 1 -- its node has just started
   local is_leaving = history:was_leaving(sent.node, sent.ended)

@@ -482,7 +482,7 @@ static void nobody_waits_for_a_child_that_stops_for_good(void **state) {
       hs_ms(s, 500);
     }
     assert_true(stops.done);
-    assert_int_equal(stops.err, PH_ENOCHILD);
+    assert_int_equal(stops.err, PH_ENOTALIVE);
     assert_int_equal(s->runs[id], 1); /* and all that while it has not ended */
     hs_free(s);
   }

@@ -55,7 +55,7 @@ function requests.inspect(id, ms, plan)
   local read = rows.exist(HUB) and rows.state_with_records or states.read_one
   local packed, problem = read(HUB, id, ms)
   local is_absent = problem and (problem.code == "no_child" or problem.code == "not_found")
-  if is_absent and not core.once_is_stopping(HUB) then return {} end
+  if is_absent then return {} end
   if not packed then return nil, problem end
   return {
     life = once.life_of(start, packed),
@@ -182,7 +182,7 @@ function repair.answer(request, ...)
   if not core.is_alive(HUB) then return nil, core.error("not_alive", "no actors run on " .. core.node_self()) end
   local result, err = requests[request](...)
   if not err or err.code ~= "no_child" then return result, err end
-  local is_certain = (request == "call" or request == "delete" or request == "erase") and not core.once_is_stopping(HUB)
+  local is_certain = request == "call" or request == "delete" or request == "erase"
   if is_certain then return "gone" end
   return nil, core.error("again", err.message)
 end

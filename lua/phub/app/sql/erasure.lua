@@ -39,7 +39,7 @@ local function read_journal(hub, id)
   local packed, err = read(hub, id, READ_MS)
   if packed then return { head = core.state_record(packed, once.JOURNAL) } end
   local is_absent = err and (err.code == "no_child" or err.code == "not_found")
-  return is_absent and not core.once_is_stopping(hub) and {} or nil
+  return is_absent and {} or nil
 end
 
 ---@param hub string

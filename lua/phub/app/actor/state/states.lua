@@ -50,8 +50,7 @@ function states.fetch(def, name, timeout)
   local packed, err = hub_states.read_one(registry.HUB, registry.id(def, name), timeout, "bare")
   if not err then return packed end
   if err.code ~= "no_child" and err.code ~= "not_found" then return nil, err end
-  if not core.once_is_stopping(registry.HUB) then return false end
-  return nil, core.error("not_alive", "the hub of actors is stopping")
+  return false
 end
 
 --- Makes `self` of the result of `fetch`, in this node's version.

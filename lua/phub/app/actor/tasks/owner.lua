@@ -135,7 +135,7 @@ function owner.is_unlisted(job, timeout)
   message.task = job.task
   local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, timeout)
   if reply then return reply.cancelled == true end
-  if err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return true end
+  if err.code == "no_child" then return true end
   return nil
 end
 

@@ -59,7 +59,7 @@ end
 ---@return phub.actor.answers?
 local function ask_once(id)
   local _, err = core.child_await(registry.HUB, id, ASK_MS)
-  if err and err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return LOST end
+  if err and err.code == "no_child" then return LOST end
   local pid = core.get_pid(registry.HUB, id)
   if not pid then return nil end
   local replies = ask.some({ pid.node }, { "task_answers", id }, ASK_MS)

@@ -50,7 +50,7 @@ local function deliver(hub, id, cause, has_begun)
   local pid = core.get_pid(hub, id)
   if not pid then
     local runs, err = core.child_await(hub, id, ASK_MS)
-    if not runs then return has_begun and err.code == "no_child" and not core.once_is_stopping(hub) end
+    if not runs then return has_begun and err.code == "no_child" end
     pid = core.get_pid(hub, id)
   end
   local question = { "once", "cancel", hub, id, cause }

@@ -109,10 +109,7 @@ local function request(message, target, envelope)
   return core.hub_call(message.hub, target, values.envelope(envelope), options)
 end
 
--- A hub that is stopping says `no_child` of children that exist.
-local function is_absent(message, err)
-  return err ~= nil and err.code == "no_child" and not core.once_is_stopping(message.hub)
-end
+local function is_absent(err) return err ~= nil and err.code == "no_child" end
 
 local function refused_unsent(err) return outbox.answered { error = err, unchanged = true } end
 
@@ -126,13 +123,13 @@ end
 local function explain(message, err)
   if err.code == "ruined" then return explain_ruin(message, err) end
   local refused = outbox.answered { error = err }
-  if type(message.to) == "string" then return is_absent(message, err) and refused or UNKNOWN end
+  if type(message.to) == "string" then return is_absent(err) and refused or UNKNOWN end
   -- A stopped child has refused a valid ticket, and this spec starts no successor. The stop may wait for the caller.
   if err.needs_spec and not message.to.exactly_once then return message.kind == "call" and refused or STOPPING end
   if not NOT_STARTED[err.code] then return UNKNOWN end
   local answer, again = request(message, message.to.id, { op = "prepare", id = message.id })
   if answer and answer.outcome then return result_of(answer) end
-  if not is_absent(message, again) then return UNKNOWN end
+  if not is_absent(again) then return UNKNOWN end
   return message.kind == "call" and refused or failed(tostring(err))
 end
 

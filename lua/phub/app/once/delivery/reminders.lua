@@ -35,7 +35,7 @@ end
 
 -- ---- A node of the sender's hub
 
---- Only a certain answer counts. A hub that is stopping says `no_child` of children that exist.
+--- Only a certain answer counts.
 ---@param hub string
 ---@param child string
 ---@param id string
@@ -51,7 +51,7 @@ function reminders.is_unneeded(hub, child, id)
   elseif kind then
     needed, err = core.hub_call(hub, child, values.envelope { op = "needs", id = id }, ASK_MS)
   end
-  return needed == false or err ~= nil and err.code == "no_child" and not core.once_is_stopping(hub)
+  return needed == false or err ~= nil and err.code == "no_child"
 end
 
 -- ---- The target
@@ -77,8 +77,7 @@ local function replace_lost_reports(self, awaited)
   for id, substitute in next, awaited do
     local may_be_gone = not self.queues[values.address(self.hub, id)] and not core.get_pid(self.hub, id)
     local err = may_be_gone and self:is_alive() and select(2, core.child_await(self.hub, id, ASK_MS))
-    local is_gone = err and err.code == "no_child" and not core.once_is_stopping(self.hub)
-    if is_gone then core.server_call(self.pid, substitute, ASK_MS) end
+    if err and err.code == "no_child" then core.server_call(self.pid, substitute, ASK_MS) end
   end
 end
 
