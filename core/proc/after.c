@@ -126,6 +126,11 @@ bool ph_move_timer(ph_sys *s, ph_ref ref, uint64_t due) {
   return ph_timer_start(&s->timers, &PH_CONTAINER(o, after, obj)->timer, due) == 0;
 }
 
+bool ph_is_timer_pending(ph_sys *s, ph_ref timer) {
+  const ph_refobj *o = ph__ref_find(s, timer);
+  return o && o->kind == PH_R_TIMER;
+}
+
 static bool is_for(const after *a, const ph_proc *p) {
   if (a->obj.target_pid) return a->obj.target_pid == p->pid;
   bool is_local = !a->node || a->node->index == PH_SELF;

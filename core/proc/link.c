@@ -1,6 +1,7 @@
 /* Links and exit signals. A link is a record on each local side; one of them is in the index. */
 #include <stdio.h>
 
+#include "proc/inspect.h"
 #include "proc/proc_int.h"
 
 typedef struct link_key {
@@ -22,6 +23,10 @@ ph_link *ph__link_find(ph_proc *p, ph_pid other) {
   link_key k = {p->pid, other};
   ph_link *l = ph_index_find(&s->links, link_hash(s, p->pid, other), link_eq, &k);
   return l && l->self != p ? l->twin : l;
+}
+
+bool ph_is_linked(ph_proc *p, ph_pid other) {
+  return ph__link_find(p, other) != NULL;
 }
 
 static ph_link *record(ph_proc *p, ph_pid other, bool remote) {

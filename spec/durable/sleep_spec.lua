@@ -255,6 +255,86 @@ for _, mode in ipairs { "memory", "storage", "quorum and storage" } do
   end)
 end
 
+describe("a sleeper that has begun something", function()
+  local MINUTE = 60000
+  local WAYS = {
+    "send_after", "send_after_by_name", "spawn_link", "spawn_then_link", "worker_links", "server", "supervisor",
+  }
+
+  local function new_cluster() return testing.cluster { nodes = 1, timeout = HOUR, setup = sleeper.start_hub } end
+
+  local function count_warnings(cluster) return select(2, cluster:log():gsub("does not fall asleep", "")) end
+
+  local function run_in_callback(cluster, action)
+    open(cluster[1], "w")
+    cluster[1]:run(function()
+      sleeper.action = action
+      sleeper.call("w", "run")
+    end)
+  end
+
+  for _, how in ipairs(WAYS) do
+    it("by " .. how .. " in a callback stays awake until that is over", function()
+      local cluster <close> = new_cluster()
+      cluster[1]:run(sleeper.call, sleeper.spec "w", "begin", { how = how, ms = MINUTE })
+      cluster:sleep(MINUTE - 1000)
+      assert.is_false(is_asleep(cluster[1]))
+      cluster:sleep(5000)
+      assert.is_true(is_asleep(cluster[1]))
+      assert.equal(1, inits(cluster))
+      assert.matches(how:find "send_after" and "pending process.send_after" or "a linked process", cluster:log())
+    end)
+
+    it("by " .. how .. " in init falls asleep", function()
+      local cluster <close> = new_cluster()
+      for _ = 1, 2 do
+        open(cluster[1], "w", { begins = how, ms = HOUR })
+        cluster:sleep(2000)
+        assert.is_true(is_asleep(cluster[1]))
+      end
+      assert.equal(0, count_warnings(cluster))
+    end)
+  end
+
+  it("falls asleep despite what was cancelled, is not linked, is not its own, or is for others", function()
+    local cluster <close> = new_cluster()
+    cluster[1]:run(function() process.register("stranger", process.spawn(process.sleep, HOUR)) end)
+    run_in_callback(cluster, function()
+      process.cancel_timer(process.send_after(HOUR, process.self(), "never"))
+      process.send_after(HOUR, "stranger", "later")
+      process.spawn(process.sleep, HOUR)
+      process.unlink(process.spawn_link(process.sleep, HOUR))
+      process.link(process.whereis "stranger")
+    end)
+    cluster:sleep(2000)
+    assert.is_true(is_asleep(cluster[1]))
+    assert.equal(0, count_warnings(cluster))
+  end)
+
+  it("remembers one long timer among many short ones", function()
+    local cluster <close> = new_cluster()
+    run_in_callback(cluster, function()
+      for i = 1, 200 do
+        process.send_after(i == 7 and MINUTE or i % 20, process.self(), { "timer" })
+        process.sleep(1)
+      end
+    end)
+    cluster:sleep(2 * MINUTE)
+    assert.is_true(is_asleep(cluster[1]))
+    assert.equal(200, cluster[1]:run(sleeper.call, "w", "get").fired)
+  end)
+
+  it("is logged once for its module, also after all of its children have slept", function()
+    local cluster <close> = new_cluster()
+    for _, id in ipairs { "v", "w", "w" } do
+      cluster[1]:run(sleeper.call, sleeper.spec(id), "begin", { how = "send_after", ms = 5000 })
+      cluster:sleep(10000)
+    end
+    assert.equal(1, count_warnings(cluster))
+    assert.matches("sleeper.lua:%d+: child v of hub h does not fall asleep", cluster:log())
+  end)
+end)
+
 describe("sleep_after", function()
   local function refusal(change)
     local cluster <close> = testing.cluster { nodes = 1, setup = sleeper.start_hub }

@@ -4,11 +4,42 @@ local gen_server, process = phub.gen_server, phub.process
 
 local sleeper = { inits = 0, fired = 0, ends = {} }
 
+local function finish_after(ms, server)
+  process.sleep(ms)
+  process.send(server, { "timer" })
+end
+
+local helper = { init = function(ms) return { process.send_after(ms, process.self(), "end") } end }
+function helper.handle_info() return gen_server.stopping "normal" end
+
+--- Ways to begin something that ends after `ms`, and is not saved.
+sleeper.begin = {
+  send_after = function(ms) return process.send_after(ms, process.self(), { "timer" }) end,
+  send_after_by_name = function(ms)
+    process.register "sleeper"
+    return process.send_after(ms, "sleeper", { "timer" })
+  end,
+  spawn_link = function(ms) return process.spawn_link(finish_after, ms, process.self()) end,
+  spawn_then_link = function(ms) return process.link(process.spawn(finish_after, ms, process.self())) end,
+  worker_links = function(ms)
+    return process.spawn(function(server)
+      process.link(server)
+      finish_after(ms, server)
+    end, process.self())
+  end,
+  server = function(ms) return gen_server.start_link(helper, ms) end,
+  supervisor = function(ms)
+    local pid = phub.supervisor.start_link { children = {} }
+    return process.spawn(function() return process.sleep(ms) or process.kill(pid, "kill") end)
+  end,
+}
+
 function sleeper.start(options) return gen_server.start_link(sleeper, options) end
 
 function sleeper.init(options)
   if not options.uncounted then sleeper.inits = sleeper.inits + 1 end
   process.trap_exit(true)
+  if options.begins then sleeper.begin[options.begins](options.ms) end
   if options.tick then gen_server.timer("tick", options.tick, { every = true }) end
   return { sum = 0, fired = 0, casts = {}, linger = options.linger, padding = ("x"):rep(options.bytes or 0) }
 end
@@ -30,6 +61,10 @@ function requests.subscribe(_, on) return (on and phub.topic.subscribe or phub.t
 
 function requests.work(_, ms) return process.sleep(ms) or true end
 
+function requests.run() return sleeper.action() or true end
+
+function requests.begin(_, what) return sleeper.begin[what.how](what.ms) and true end
+
 function requests.hang() return gen_server.noreply end
 
 function sleeper.handle_call(state, request) return requests[request[1]](state, request[2]) end
@@ -46,7 +81,7 @@ function sleeper.terminate(state, reason)
 end
 
 --- Options: `after` (sleep_after), `tick` (a timer that init sets), `linger` (ms in terminate), `bytes` of padding,
---- `uncounted` (in `inits`).
+--- `uncounted` (in `inits`), `begins` and `ms` (init calls that function of sleeper.begin).
 function sleeper.spec(id, options)
   options = options or {}
   return { id = id, start = { "spec.support.sleeper", "start", { options } }, durable = true,

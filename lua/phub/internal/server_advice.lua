@@ -37,6 +37,13 @@ local IGNORED = "%%s has returned %s in the place of a new state. Only a table r
 local MISPLACED = "%s has returned gen_server.refusing as a new state, so the server keeps its state, and nobody " ..
   "gets the error. A refusal is the first result of handle_call, or the value of gen_server.reply"
 
+local AWAKE = "%s: %s does not fall asleep while %s"
+local AWAKE_WHILE = {
+  timer = "it has a pending process.send_after to itself. With gen_server.timer it can sleep meanwhile",
+  process = "a linked process that it has spawned lives. A process of its init would not keep it awake",
+}
+
+local has_stayed_awake = setmetatable({}, { __mode = "k" }) ---@type table<table|string, true>
 local has_ignored = setmetatable({}, { __mode = "k" }) ---@type table<function, table<string, true>>  by callback
 local checked = setmetatable({}, { __mode = "k" }) ---@type table<function, true>  by `init`
 local has_dropped = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
@@ -170,6 +177,20 @@ local function describe_server(module)
     if rawequal(loaded, module) and type(name) == "string" then found = found and found < name and found or name end
   end
   return found and "a server of the module " .. found:gsub("%%", "%%%%") or "its server"
+end
+
+--- A child has been idle for its sleep_after, but would lose something that a callback has begun.
+---@param module table
+---@param child string  "child a of hub h"
+---@param cause "timer"|"process"
+function server_advice.stays_awake(module, child, cause)
+  -- A program may make its table anew for each server. Actors have a table for each type, and share phub's `init`.
+  local is_own = program.has_function(module.init)
+  local place = is_own and program.place_of(module.init) or "sleep_after"
+  local key = is_own and place .. describe_server(module) or module
+  if has_stayed_awake[key] then return end
+  has_stayed_awake[key] = true
+  core.log("warn", AWAKE:format(place, child, AWAKE_WHILE[cause]), "advice")
 end
 
 -- True if the function has `return true`, or `return ..., true` in handle_call. Else `true` is a tail call's result.

@@ -6,6 +6,7 @@
 #include "process/gate.h"
 #include "process/once.h"
 #include "process/outbox.h"
+#include "process/sleep.h"
 #include "values/advice.h"
 
 enum {
@@ -508,6 +509,11 @@ static int process_receive(lua_State *L) {
  * -----------------------------------------------------------------------------------------
  */
 
+static bool is_caller(lph_ctx *ctx, const lph_dest *to) {
+  if (to->remote) return false;
+  return (to->name ? ph_whereis(ctx->sys, to->name, to->len) : to->pid) == lph_self(ctx);
+}
+
 static int send_after(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_dest to;
@@ -532,6 +538,11 @@ static int send_after(lua_State *L) {
     return lph_error(L, rc, NULL);
   }
   if (!to.name && to.pid == lph_self(ctx)) ph_tie_timer(ctx->sys, ref);
+  bool is_housekeeping = lph_is_envelope(ctx, L, 3); /* phub's own, which keeps no child awake */
+  if (is_caller(ctx, &to) && !is_housekeeping && lph_note_begun(ctx, ref)) {
+    (void)ph_cancel_timer(ctx->sys, ref, NULL);
+    return lph_error(L, PH_ENOMEM, NULL);
+  }
   lph_push_pid(L, ref);
   return 1;
 }

@@ -6,6 +6,7 @@
 #include "process/heritage.h"
 #include "process/once.h"
 #include "process/outbox.h"
+#include "process/sleep.h"
 #include "values/loaded.h"
 
 /* the record of the process in whose name L runs; raises when it has ended */
@@ -80,8 +81,8 @@ static lph_proc *spawn(lua_State *L, lph_ctx *ctx) {
     lph_error(L, PH_ENOMEM, NULL);
     return NULL;
   }
-  bool has_inherited = lph_bequeath(L, ctx, lp->p->pid);
-  if (has_inherited && (!lph_must_hold(ctx) || lph_hold_process(ctx, lp) == 0)) return lp;
+  bool is_ready = lph_bequeath(L, ctx, lp->p->pid) && lph_note_begun(ctx, lp->p->pid) == 0;
+  if (is_ready && (!lph_must_hold(ctx) || lph_hold_process(ctx, lp) == 0)) return lp;
   (void)unspawn(L, lp, PH_ENOMEM);
   return NULL;
 }

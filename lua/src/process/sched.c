@@ -6,6 +6,7 @@
 #include "process/gate.h"
 #include "process/handover.h"
 #include "process/lsched.h"
+#include "process/sleep.h"
 
 /* For handing on the results of a start: the call cannot fail for want of stack, and lose them. */
 enum { START_STACK = 3 * LUA_MINSTACK };
@@ -38,6 +39,7 @@ static void free_rare(lph_ctx *ctx, lph_proc *lp) {
   if (!lp->foreign) return;
   lph_rare *rare = PH_CONTAINER(lp->foreign, lph_rare, foreign);
   lph_slot_drop(ctx, rare->cursors);
+  ph_free(ctx->env, rare->begun);
   ph_free(ctx->env, rare);
   lp->foreign = NULL;
 }
@@ -230,7 +232,7 @@ int lph_made_new(lph_ctx *ctx, ph_proc *p, bool link) {
     *m = (lph_made){t->made, p->pid, link};
     t->made = m;
   }
-  if (lph_gate_add(ctx, p)) return PH_ENOMEM;
+  if (lph_gate_add(ctx, p) || lph_note_begun(ctx, p->pid)) return PH_ENOMEM;
   return link ? ph_link_procs(p, lph_self(ctx)) : 0;
 }
 

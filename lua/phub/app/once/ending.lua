@@ -100,9 +100,9 @@ function ending.refuses(self, needs) return self.ended ~= nil and (not needs or 
 --- Gives an ended child a new state. The state is saved at once, because a replay needs the same one.
 ---@param self phub.once.instance
 function ending.revive(self)
-  core.once_set_ended(false)
   local state, reason = self.module.init(core.once_args())
   if state == nil or values.is_stopping(state) then error("init has refused the start: " .. core.text(reason), 0) end
+  core.once_set_ended(false) -- only now: what `init` has begun must not keep the child awake
   self.state = state
   local packed = self:pack_state()
   self.ended = nil
