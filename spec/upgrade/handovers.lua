@@ -82,3 +82,30 @@ for _, migration in ipairs { "hot_swap", "cold_swap" } do
   run(migration, { from = "new", to = "old", replicas = 2 })
 end
 print("ok", "states move between the releases in joins, drains and stops, also after refusals")
+
+-- Moves the child to this node, and calls it there.
+local CALL_HERE = [[
+  local child, request = ...
+  local spec = require "spec.support.graphs".spec(table.unpack(child))
+  assert(phub.call("h", spec, {}, 30000))
+  assert(phub.migrate_child("h", spec.id, phub.node.self()))
+  return assert(phub.call("h", spec, request, 30000)) ]]
+
+local c = cluster.start(0, { hub = false })
+local old, new = c:add { env = ENVIRONMENTS.old }, c:add {}
+for _, node in ipairs(c) do node:eval(SETUP, "hot_swap") end
+for _, node in ipairs(c) do
+  eventually(function() return #node:eval "return phub.nodes 'h'" == 1 end, WAIT_MS)
+end
+for _, child in ipairs { { "durable", "whole", { durable = true } }, { "saves", "explicit" }, { "plain", "whole" } } do
+  local function expect(expected, node, request)
+    local text = node:eval_within(WAIT_MS, CALL_HERE, child, request)
+    assert(text == expected, ("%s has %s instead of %s"):format(child[1], text, expected))
+  end
+  expect("{a={},b=#2,}", new, { share = true, attach = true })
+  expect("{a={old=true,},b=#2,}", old, { set = "old" })
+  expect("{a={old=true,},b=#2,}", new, {})
+end
+for _, node in ipairs(c) do node:kill() end
+c:stop()
+print("ok", "shared tables stay shared in both directions")

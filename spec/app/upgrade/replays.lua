@@ -1,5 +1,5 @@
--- A method keeps its answers in a failover to or from the previous release: a long list, null members, shared tables, the
--- changes of a step, and the key of an open step. `make mixed` runs this.
+-- A method keeps its answers in a failover to or from the previous release: a long list, null members, the changes of a
+-- step, and the key of an open step. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/app/upgrade/replays.lua OTHER_TREE
 local assert = require "luassert"
@@ -20,7 +20,6 @@ folders.write(app, ([[
   function Book:fill(doc)
     self.doc = doc
     self.log = {}
-    self.same_log = self.log
     for _ = 1, 150 - actor.rows "lines":count() do actor.rows "lines":append(1) end
   end
   function Book:where() return phub.node.self() end
@@ -38,7 +37,7 @@ folders.write(app, ([[
       keys:write(key, "\n"):flush()
       while not io.open(FOLDER .. "/" .. gate .. ".open") do phub.process.sleep(10) end
     end)
-    self.answer = table.remove(self.same_log) .. ": " .. answer .. " " .. receipt
+    self.answer = table.remove(self.log) .. ": " .. answer .. " " .. receipt
   end ]]):format(folder))
 
 local ANSWER = '150 [{"a":1,"b":null},{"c":1,"d":null}] set'
