@@ -14,7 +14,6 @@
   X(WITHDRAWAL, "an error answer withdraws nothing", \
     "a child lives whose start was answered with an error") \
   X(MARK, "a change leaves the sleep mark", "a timer of a sleeper never fires") \
-  X(FORK_WAKES, "a sleeper ignores forks", "writes of the other side are not merged") \
   X(EVICT, "a state leaves memory before the storage has it", "a sleeper wakes with an old state") \
   X(BUDGET, "background copies wait for no room", "repair reads all sleepers into memory") \
   X(SIZE_FIRST, "a dormant claim fetches copies of any size", \
@@ -26,7 +25,6 @@
   X(CACHE_SETTLES, "a cache settles a claim", "a child starts without its state") \
   X(CACHE_BACKUP, "a backup reads cached records", "a deleted row is restored") \
   X(CACHE_DIGEST, "cached records are used without the sender's digest", "a copy lacks a record") \
-  X(CACHE_FORK, "a fork may be a delta", "a fork is merged without its timers") \
   X(CACHE_REWRITE, "a cache outlasts a rewrite of the storage", "a copy is not on disk") \
   X(CACHE_STOP, "a cache outlasts its child", "the rows of a stopped child stay on disk") \
   X(CACHE_EXPIRY, "an unused cache stays", "the disk fills up") \
@@ -127,10 +125,7 @@
     "no rest after a heal") \
   X(SAVED, "a write is committed before the second node has it", \
     "a count that was told is lost with a node") \
-  X(ASKS, "without a roster, a claim waits for no answers", "a child has forgotten a count") \
-  X(FORKS, "states from the other side of a cut are not merged", "a child has forgotten a count") \
   X(READS, "an answer that changes nothing waits for no commit", "a child has forgotten a count") \
-  X(ENDED_STATES, "the states of ended starts stay", "a node keeps a state of a stopped child") \
   X(OWN_DISK, "a commit does not wait for the owner's disk", \
     "a count that was told is on too few disks") \
   X(SECOND_DISK, "nor for that of the second node", "a count that was told is on too few disks") \
@@ -159,7 +154,6 @@
     "an acknowledged write is lost") \
   X(RETIRE, "a claim retires earlier ones before its first write", \
     "an acknowledged write is lost") \
-  X(KEEP, "a write replaces all older copies, even forks", "a fork is lost with its new owner") \
   X(NEW_SECOND, "an owner replaces its second without a majority", "a minority commits a write") \
   X(GO_ON, "an owner that claims again ignores later copies", \
     "an acknowledged write is overwritten") \
@@ -176,7 +170,6 @@
     "two majorities commit writes") \
   X(PURGE, "a node with an older roster keeps its table", "a stopped child comes back") \
   X(FOUND, "founding does not wait for the join list", "an empty node answers from a fresh state") \
-  X(DEFAULT_ROSTER, "only a quorum strategy has a roster", "both sides of a partition write") \
   X(LAST_VOTER, "a roster keeps a member that leaves the last one alone", \
     "children wait after a graceful stop") \
   X(OWN_DENIALS, "every hub with a roster denies only with a majority", \
@@ -199,17 +192,9 @@
   X(MISSED_CLUSTER, "a single node gives way to nodes that have not waited for it", \
     "the older states are dropped") \
   X(HEAL_IN_MEMORY, "clusters without a storage refuse each other", "a partition never heals") \
-  X(OLD_ABSENT, "an absent member of 0.9.0 does not count", "two clusters refuse each other") \
-  X(SWITCH_LOST, "the switch to a roster waits for no lost member", "a fork is not merged") \
-  X(SWITCH_AGREED, "one node decides on the switch to a roster", "a fork is not merged") \
-  X(SWITCH_MERGES, "the switch to a roster waits for no merge", "a fork is not merged") \
-  X(SWITCH_MAJORITY, "a minority switches to a roster", "one cluster has two rosters") \
-  X(SWITCH_FORKS, "the switch to a roster ignores unmerged forks", "a fork is lost silently") \
-  X(SWITCH_MISSED, "a node that has missed the switch drops its retired copies", \
-    "a fork is lost silently") \
-  X(SWITCH_MISSED_OLD, "a node of 0.9.0 that has missed the switch keeps its id", \
-    "a fork is lost silently") \
-  X(SWITCH_TWICE, "nobody compares the ids of two switches", "a fork is lost silently") \
+  X(FIRST_MAJORITY, "a minority votes for a first roster", "one cluster has two rosters") \
+  X(FIRST_FORKS, "a first roster drops forks like ancestors", "a fork is lost silently") \
+  X(FIRST_ENDS, "a first roster keeps the claims of ended starts", "a stopped child runs again") \
   X(CLUSTER, "members of different clusters admit each other", "a cluster loses its child") \
   X(CHOICE, "a new node enters the first of two clusters that greets it", \
     "a rolling restart loses all states") \
@@ -218,8 +203,6 @@
     "a backup lacks acknowledged writes") \
   X(BACKUP_VOTERS, "a backup may leave out any number of snapshots", \
     "a backup lacks a child") \
-  X(BACKUP_FORK, "a backup ignores a lower claim that may have a fork", \
-    "a backup lacks the writes of one side of a partition") \
   X(BACKUP_SETTLED, "a backup trusts a lazy disk after a crash", \
     "a backup lacks acknowledged writes") \
   X(RESTORE_APART, "a restored storage joins any cluster", \
@@ -259,12 +242,6 @@
   X(VERIFY, "stored copies are not verified", "a state is lost with its only intact copy") \
   X(REPORT, "losses are not reported", "a state is lost silently") \
   X(UNSURE, "a lazy disk is trusted after a crash", "an acknowledged write is lost silently") \
-  X(COVER, "a claim that has been answered for stays unsettled", \
-    "a loss is reported that has not happened") \
-  X(UNACKNOWLEDGED, "a write that only one node of the pair has counts as a fork", \
-    "a state is merged without a partition") \
-  X(CONTINUED, "a lineage does not say from which version a claim has continued", \
-    "a state that was answered is dropped silently") \
   X(OP_STORED, "starts and stops are answered before they are on disk", \
     "a started child is gone, or a stopped one runs") \
   X(ENDS_STORED, "ended starts are not on disk", "a stopped child runs") \

@@ -133,7 +133,7 @@ describe("the directories of a hub of 0.9.0 without a quorum strategy", function
     assert_dropped(dropped, discarded_states(assert_opens_whole("merged", 3), 3))
   end)
 
-  it("merge the forks of a partition, or else report and keep the state that they drop", function()
+  it("continue from one side of a partition, and report and keep the other", function()
     local cluster <close>, folder = open("forked", 3)
     local orders = read_orders "forked"
     local dropped = {}
@@ -144,7 +144,7 @@ describe("the directories of a hub of 0.9.0 without a quorum strategy", function
         assert.equal("no_child", book)
         orders[id] = nil
         dropped[id] = true
-      elseif is_forked and not id:find "merging" then
+      elseif is_forked then
         drop_one_side(expected, book)
         dropped[id] = true
       end

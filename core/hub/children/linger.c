@@ -56,7 +56,7 @@ static ph_linger_inputs gather_inputs(const ph_hub *h, const ph_child *c) {
       .handle = (ph_handle_state)handle->state,
       .is_blocked = handle->blocked,
       .is_exclusive = handle->backend->excludes,
-      .has_roster = ph__roster_size(h) > 0,
+      .has_roster = ph__has_voters(h),
       .has_uncommitted = handle->committed < s->needed,
       .is_ending = s->ends,
       .is_recent_end = c->state != PH_CH_COMMITTING || ph__timer_use(c) == PH_USE_GIVING_WAY,

@@ -117,6 +117,7 @@ void ph__durable_init(ph_hub *h) {
   h->directory = h->cfg.database ? &ph__database_directory : &ph__registry_directory;
   ph__scheduler_init(h);
   ph__peers_init(h);
+  ph__roster_init(h);
   ph__store_init(h, &ph__paxos_events);
   ph__ship_init(h);
   ph__paxos_init(h);

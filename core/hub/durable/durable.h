@@ -134,7 +134,7 @@ int ph__durable_error(const ph_hub *h); /* see ph_hub_storage_error */
 bool ph__blockage_log(ph_hub *h); /* false: nothing waits for another node */
 /* Logs a wait that lasts, and tells the observers. Returns when to call again, ns. */
 uint64_t ph__blockage_run(ph_hub *h);
-/* The last field of a message VIEW, which 0.9.0 does not send. */
+/* The last field of a message VIEW. */
 int ph__r_blockage(ph_hub *h, ph_member *m, ph_reader *r) PH_MUST_CHECK;
 
 /* ---- The uptime: service.c */

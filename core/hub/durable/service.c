@@ -2,14 +2,14 @@
  * write that proves it. That write also stores the count. */
 #include "hub/internal.h"
 
-/* Claims need the disks of a majority, and without a roster a write needs one disk. */
+/* Claims need the disks of a majority, and a founding needs one disk. */
 static bool has_enough_disks(const ph_hub *h) {
-  size_t voters = ph__roster_size(h), healthy = 0;
+  size_t healthy = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
     if (!p->member || ph__is_dead(p) || p->status.flags & PH_IS_FAILING) continue;
-    healthy += p->voter || voters == 0;
+    healthy += p->voter || !ph__has_voters(h);
   }
-  return 2 * healthy > voters;
+  return 2 * healthy > ph__roster_size(h);
 }
 
 /* A sleeper whose claim is deferred may turn out to be blocked. A ruined child never returns. */

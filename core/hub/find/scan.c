@@ -29,11 +29,11 @@ ph_scan_roster ph_hub_scan_roster(const ph_hub *h) {
                           .is_voter = self && self->voter};
 }
 
-/* A frozen voter misses the claims of the next roster, which may be in use already. Without a
- * roster, the caller has no majority to count, so this node's own view has to be complete. */
+/* A frozen voter misses the claims of the next roster, which may be in use already. Without
+ * voters, the caller has no majority to count, so this node's own view has to be complete. */
 static bool can_answer(ph_hub *h) {
   if (h->session || ph__observes(h) || ph__is_frozen(h)) return false;
-  if (ph__roster_size(h) > 0) return ph__certainty(h) != PH_UNCERTAIN;
+  if (ph__has_voters(h)) return ph__certainty(h) != PH_UNCERTAIN;
   return ph_hub_coverage(h) == PH_COVERS_ALL;
 }
 

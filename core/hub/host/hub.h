@@ -490,9 +490,6 @@ int ph_hub_save(ph_proc *p, const void *state, size_t n) PH_MUST_CHECK;
 void ph_hub_reply(ph_proc *p, ph_ref ref, ph_msg *m);
 /* What it has answered since the last ph_hub_save shows no later state than that one. */
 void ph_hub_replied(ph_proc *p);
-/* The instance has merged the state of a PH_C_MERGE. Otherwise that state is reported as dropped.
- */
-void ph_hub_merged(ph_proc *p);
 /* True if every state that the instance has passed to ph_hub_save is committed. */
 bool ph_hub_is_committed(const ph_proc *p);
 typedef struct ph_commit {

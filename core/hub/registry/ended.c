@@ -223,12 +223,13 @@ bool ph__is_withdrawn(const ph_row *r, ph_number num) {
   return e && e->cause == PH_CAUSE_WITHDRAWN;
 }
 
-/* The owner of a register merges the state of a superseded start, so the owner keeps that cause
- * even if it has learnt of the end without a tombstone. */
+bool ph__is_superseded(const ph_row *r, ph_number num) {
+  const ph_ended *e = ph__ended_find(r, num);
+  return e && e->cause == PH_CAUSE_SUPERSEDED;
+}
+
 static void learn_cause(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) {
   ph_ended *e = cause == PH_CAUSE_PLAIN ? NULL : ph__ended_find(r, num);
-  bool merges = cause == PH_CAUSE_SUPERSEDED && r->reg && r->reg->writer && !ph__roster_size(h);
-  if (!e && merges) e = tomb_new(h, r, num); /* Without memory, the next grant repeats the cause. */
   if (!e || e->cause >= cause) return;
   e->cause = cause;
   ph__row_dirty(h, r);

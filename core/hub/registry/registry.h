@@ -388,6 +388,7 @@ void ph__ended_rename(ph_hub *h); /* this node has another name */
 bool ph__is_ended(const ph_hub *h, ph_number num);
 int ph__ended_add(ph_hub *h, ph_row *r, ph_number num, uint64_t cause); /* as ph__intent_add */
 bool ph__is_withdrawn(const ph_row *r, ph_number num);
+bool ph__is_superseded(const ph_row *r, ph_number num);
 ph_ended *ph__ended_find(const ph_row *r, ph_number num); /* NULL: it has no tombstone here */
 /* The same for counters of that node, without their ids: ph__ended_sweep then looks for those that
  * live here, some rows at a time. True: there are more rows. */

@@ -24,7 +24,5 @@ bool ph_hub_quorum_blockage(ph_hub *h, ph_blockage *out);
 /* Of one child, which need not exist yet. is_durable: the request has a durable spec.
  * An observer sets only `text`. */
 bool ph_child_blockage(ph_hub *h, ph_key id, bool is_durable, ph_blockage *out);
-/* Saved states do not need a majority yet, as under 0.9.0. What does the switch wait for? */
-bool ph_hub_switch_blockage(ph_hub *h, ph_blockage *out);
 
 #endif

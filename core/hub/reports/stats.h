@@ -72,6 +72,8 @@ uint64_t ph_hub_slow_write(const ph_hub *h);
 const ph_nodeent *ph_hub_next_foreign(ph_hub *h, const ph_nodeent *prev);
 /* The same for the nodes that the hub refuses because their release is too old. */
 const ph_nodeent *ph_hub_next_outdated(ph_hub *h, const ph_nodeent *prev);
+/* The hub runs nothing, because members of 0.10.0 have yet to get their first voters. */
+bool ph_hub_awaits_upgrade(const ph_hub *h);
 /* ph_hub_config.founding_size while there is no cluster and too few members for one; else 0. */
 uint32_t ph_hub_founders_needed(const ph_hub *h);
 /* How many members this node must reach, itself included; 0: it needs no quorum. */

@@ -99,7 +99,7 @@ static int check_stopped_nodes(const ph_hub *h, ph_export *to) {
 
 int ph__evidence_check_hub(const ph_hub *h, ph_export *to) {
   if (!h->cfg.store->is_snapshot) return check_stopped_nodes(h, to);
-  int err = ph__roster_size(h) ? check_voters(h, to) : check_members(h, to);
+  int err = ph__has_voters(h) ? check_voters(h, to) : check_members(h, to);
   if (err || !may_lack_imports(h)) return err;
   return check_importers(h, to);
 }
@@ -112,15 +112,6 @@ static bool is_settled(const ph_hub *h, const ph_claim *c) {
   unsigned lazy = h->cfg.store->is_snapshot && !PH_BROKEN(BACKUP_SETTLED) ? c->flags : 0;
   if (is_read(h, c->epoch.owner) && !(lazy & PH_CLAIM_LAZY_OWNER)) return true;
   return is_read(h, c->epoch.second) && !(lazy & PH_CLAIM_LAZY_SECOND);
-}
-
-/* Of a lower claim. Without a roster, its pair may have written on the other side of a partition.
- */
-static bool may_have_fork(const ph_hub *h, const ph_claim *c, const ph_copy *latest) {
-  ph_lineage included;
-  if (ph__roster_size(h) || !h->cfg.store->is_snapshot) return false;
-  ph__lineage_of(latest->lineage, &included);
-  return !ph__lineage_has_claim(&included, c->epoch) && !PH_BROKEN(BACKUP_FORK);
 }
 
 /* A node that has returned under a new id keeps its copies as imports. The next claim decides
@@ -139,7 +130,7 @@ static bool may_hide_write(const ph_hub *h, const ph_claim *c, const ph_copy *la
   int order = has_copy ? ph__epoch_compare(c->epoch, latest->epoch) : 1;
   if (c->flags & PH_CLAIM_DELETED) return false;
   if (order > 0 && c->flags & PH_CLAIM_COMMITTED) return true;
-  if (order < 0 && !may_have_fork(h, c, latest)) return false;
+  if (order < 0) return false;
   bool has_dead_node = is_dead(h, c->epoch.owner) || is_dead(h, c->epoch.second);
   if (has_dead_node && has_copy && has_later_import(latest)) return true;
   if (is_settled(h, c)) return false;

@@ -45,14 +45,14 @@ static bool is_later(const ph_copy *a, const ph_copy *b) {
   return ph__copy_compare(a, b) > 0;
 }
 
-/* Under a roster, lower copies of a start are its ancestors. */
+/* With voters, lower copies of a start are its ancestors. */
 static bool is_fork(const ph_hub *h, const ph_copy *c, const ph_copy *latest) {
   ph_lineage included;
   bool is_same_pair = ph__epoch_compare(c->epoch, latest->epoch) == 0;
   if (is_same_pair || !ph__has_state(c) || (ph__is_import(c) && !ph__is_import(latest)))
     return false;
   ph__lineage_of(latest->lineage, &included);
-  return (!ph__roster_size(h) || ph__is_import(c)) && !ph__lineage_includes(&included, c);
+  return (!ph__has_voters(h) || ph__is_import(c)) && !ph__lineage_includes(&included, c);
 }
 
 /* Of equal copies, the last one is from the first storage, where a lookup begins. */

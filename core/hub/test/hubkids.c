@@ -29,14 +29,12 @@ static void hand_over(ph_sys *s, const hs_kid *k, ph_ref to) {
 static void take_over(ph_sys *s, hs_kid *k, const ph_msg *m) {
   ph_reader r;
   uint64_t heard;
-  if (m->cls == PH_C_MERGE && k->n->s->declines_forks) return;
   ph_reader_init(&r, m->data, m->len);
   if (ph_r_uint(&r, &heard) != 0) {
     assert_true(k->n->s->has_fuzzed_peer);
     heard = 0;
   }
   k->heard += heard;
-  if (k->proc->saves) ph_hub_merged(k->proc);
   ph_msg *done = m->ref ? ph_msg_bytes(s, PH_C_REPLY, NULL, 0) : NULL;
   if (m->ref && !done) ph_refuse(s, m->ref, PH_ENOMEM, ph_reason_get(s, PH_REASON_NOMEM));
   if (done && ph_reply(s, 0, m->ref, done)) ph_msg_free(s, done);

@@ -151,7 +151,6 @@ typedef struct hs {
   uint64_t argument;       /* for the start functions of specs to come; 0: they have none */
   bool has_join_lists;     /* nodes to come wait at the founding for those that hs_join has named */
   size_t piece_bytes;      /* ph_node.piece_bytes of nodes to come; 0: the default */
-  bool declines_forks;     /* they do not merge the state from the other side of a partition */
   uint8_t releases_behind; /* nodes that start now announce an earlier release */
   bool disks, always;      /* hubs to come have a storage, and answers wait for it */
   ph_memdb *database;      /* that hubs to come use; freed by hs_end. NULL: none */

@@ -67,7 +67,7 @@ static void tell_distribution(ph_hub *h) {
 /* With a roster, an arbiter's refusals rely on its registry having the starts of all members, also
  * those that a lost node has told only to some. */
 static bool awaits_rows(const ph_hub *h, const ph_member *m) {
-  return m->sync.is_behind && !h->view.agreed && !h->session && ph__roster_size(h) > 0;
+  return m->sync.is_behind && !h->view.agreed && ph__has_voters(h);
 }
 
 static bool agrees(const ph_hub *h, const ph_member *m) {

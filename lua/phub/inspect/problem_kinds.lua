@@ -124,6 +124,12 @@ local OF_HUBS = {
     find = function(facts, report)
       local wait = core.restore_wait(facts.hub)
       if not facts.refused or (wait and wait ~= "refused") then return end
+      if facts.awaits_upgrade then
+        return report {
+          text = "runs no children, because the saved states of its cluster need no majority yet",
+          advice = "Stop this node, and finish the upgrade to 0.10.0.",
+        }
+      end
       if not facts.foreign_nodes[1] then return report { text = "is refused by its cluster, and runs no children" } end
       report_nodes(report, "runs no children, because it does not belong to the cluster of %s", facts.foreign_nodes)
     end,
@@ -295,10 +301,6 @@ local OF_HUBS = {
   zone_problems.zone_needed,
   resources.low_memory,
   resources.offload_full,
-  {
-    name = "no_majority_rule", severity = "warning", allows_stop = true,
-    find = function(facts, report) report_blockage(report, "no_majority_rule", facts.switch_blockage) end,
-  },
   {
     name = "absent_members", severity = "warning", allows_stop = true,
     advice = "Start each node, or run `phub forget NODE` if it is gone for good.",

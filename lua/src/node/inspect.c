@@ -155,6 +155,7 @@ static void set_cluster(lua_State *L, ph_hub *h) {
   if (ph_hub_keeps_losing(h)) lph_field(L, "keeps_losing", ph_hub_keeps_losing(h));
   set(L, "single_copy_states", ph_hub_single_copies(h));
   set_flag(L, "isolated", ph_hub_is_isolated(h));
+  set_flag(L, "awaits_upgrade", ph_hub_awaits_upgrade(h));
   set_flag(L, "refused", ph_hub_readiness(h) == PH_REFUSED);
   lua_newtable(L);
   for (ph_key name; ph_hub_missing_voter(h, &it, &name);) append_name(L, name.p, name.n);
@@ -231,7 +232,6 @@ static int push_hub_stats(lua_State *L) {
   set_cluster(L, h);
   set_blockage(L, h, "quorum_blockage", ph_hub_quorum_blockage);
   set_blockage(L, h, "blockage", ph_hub_blockage);
-  set_blockage(L, h, "switch_blockage", ph_hub_switch_blockage);
   set_kept(L, h);
   set_zones(L, h);
   set_stats(L, ph_hub_stats_of(h));

@@ -1,7 +1,7 @@
 /* state_version and migrate_state: a gen_server takes over a state that other code has left.
  *
  * Every state reaches an instance in a PH_C_ALTER or PH_C_MERGE message, whether it was saved, is
- * handed over in a move, or is a fork. If its version is not the module's, the callback for that
+ * handed over in a move, or is merged. If its version is not the module's, the callback for that
  * message migrates it first, or fails. */
 #ifndef LPH_MIGRATE_H
 #define LPH_MIGRATE_H

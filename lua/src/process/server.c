@@ -276,7 +276,6 @@ static void take_results(lua_State *L, lph_task *t, bool has_state) {
     } else {
       lph_timers_take(L, t->proc, t->request);
       lph_handed_over(t->proc, t->request);
-      if (t->proc->p->saves) ph_hub_merged(t->proc->p);
     }
   } else {
     take_own_results(L, t, has_state);

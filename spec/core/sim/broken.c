@@ -14,9 +14,8 @@
 #define BACKUP   "core/hub/durable/test/test_backup"
 #define IMPORTS  "core/hub/durable/test/test_imports"
 #define LOSSES   "core/hub/durable/test/test_losses"
-#define FORKS    "core/hub/durable/test/test_forks"
 #define MAJORITY "core/hub/durable/test/test_majority"
-#define SWITCH   "core/hub/durable/test/test_switch"
+#define FIRST    "core/hub/durable/test/test_first_roster"
 #define SLEEP    "core/hub/durable/test/test_sleep"
 #define BUDGET   "core/hub/durable/test/test_budget"
 #define AHEAD    "core/hub/durable/test/test_ahead"
@@ -80,7 +79,6 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_BUSY] = HISTORIES(SIM_EACH, 25),
     [PH_BREAK_ACTIVE] = HISTORIES(SIM_EACH, 25),
     [PH_BREAK_WANTED] = HISTORIES(SIM_GOSSIP | SIM_CUTS | SIM_CRASHES, 50),
-    [PH_BREAK_ENDED_STATES] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_OWN_DISK] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_SECOND_DISK] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_ENDS_STORED] = HISTORIES(SIM_DISKS, 100),
@@ -120,7 +118,6 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_REQUEST_ORDER] = TEST(IN_ORDER, a_start_follows_the_last_stop_of_a_batch),
     [PH_BREAK_EQUAL] = HISTORIES(0, 50),
     [PH_BREAK_MARK] = HISTORIES(SIM_DURABLE | SIM_SLEEP | SIM_CRASHES | SIM_LEAVES, 50),
-    [PH_BREAK_FORK_WAKES] = TEST(SLEEP, a_fork_wakes_a_sleeper),
     [PH_BREAK_NEW_ID] = TEST(DISKS, a_node_with_a_short_log_settles_no_claim),
     [PH_BREAK_LAST_RESORT] = TEST(DISKS, copies_from_before_a_lost_claim_are_kept),
     [PH_BREAK_NEW_CHILD] = TEST(IMPORTS, the_pair_is_damaged),
@@ -138,7 +135,6 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_CACHE_SETTLES] = TEST(CACHE, a_cache_settles_no_claim),
     [PH_BREAK_CACHE_BACKUP] = TEST(BACKUP, a_cache_enters_no_backup),
     [PH_BREAK_CACHE_DIGEST] = TEST(CACHE, damaged_cached_records_never_become_a_copy),
-    [PH_BREAK_CACHE_FORK] = TEST(CACHE, a_fork_is_merged_with_its_records),
     [PH_BREAK_CACHE_REWRITE] = TEST(CACHE, a_rewrite_of_the_storage_ends_a_cache_in_memory),
     [PH_BREAK_CACHE_STOP] = TEST(CACHE, a_cache_ends_with_its_child),
     [PH_BREAK_CACHE_EXPIRY] = TEST(CACHE, an_unused_cache_is_removed),
@@ -187,7 +183,6 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_LEAVE_VIEW] = TEST(ROSTER, a_leaving_replica_hands_over_once_a_silent_owner_is_down),
     [PH_BREAK_ENDED_CLAIM] = TEST(STOPS, a_node_that_was_paused_brings_back_no_stopped_child),
     [PH_BREAK_FOUND] = TEST(FOUNDING, an_empty_node_waits_for_the_nodes_that_it_is_to_join),
-    [PH_BREAK_DEFAULT_ROSTER] = TEST(MAJORITY, a_minority_commits_nothing),
     [PH_BREAK_LAST_VOTER] = TEST(MAJORITY, the_last_member_goes_on_after_graceful_leaves),
     [PH_BREAK_OWN_DENIALS] = TEST(MAJORITY, a_minority_runs_and_denies_plain_children),
     [PH_BREAK_EXACT_STOPS] =
@@ -206,17 +201,10 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
         TEST(FOUNDING, of_a_partition_only_the_majority_founds_whatever_the_founding_size),
     [PH_BREAK_FOUND_AGAIN] =
         TEST(FOUNDING, a_minority_does_not_replace_a_founder_whose_roster_it_has_missed),
-    [PH_BREAK_OLD_ABSENT] = TEST(SWITCH, an_old_member_with_a_storage_counts_after_it_has_left),
-    [PH_BREAK_SWITCH_LOST] = TEST(SWITCH, the_switch_waits_for_a_lost_member_and_for_its_fork),
-    [PH_BREAK_SWITCH_AGREED] = TEST(SWITCH, the_switch_waits_while_any_member_misses_a_node),
-    [PH_BREAK_SWITCH_MERGES] = TEST(SWITCH, forked_directories_are_merged_before_the_switch),
-    [PH_BREAK_SWITCH_MAJORITY] = TEST(SWITCH, a_minority_never_switches),
-    [PH_BREAK_SWITCH_FORKS] =
-        TEST(SWITCH, a_fork_that_cannot_be_merged_is_reported_and_delays_the_switch_no_longer),
-    [PH_BREAK_SWITCH_MISSED] = TEST(SWITCH, a_node_that_has_missed_the_switch_reports_its_fork),
-    [PH_BREAK_SWITCH_TWICE] = TEST(SWITCH, a_switch_on_both_sides_is_reported_once),
-    [PH_BREAK_SWITCH_MISSED_OLD] =
-        TEST(SWITCH, an_old_node_that_has_missed_the_switch_returns_as_a_new_member),
+    [PH_BREAK_FIRST_MAJORITY] =
+        TEST(FIRST, a_minority_gets_no_first_roster_and_names_the_absent_nodes),
+    [PH_BREAK_FIRST_FORKS] = TEST(FIRST, a_fork_is_reported_and_kept),
+    [PH_BREAK_FIRST_ENDS] = TEST(FIRST, a_child_whose_start_has_ended_stays_stopped),
     [PH_BREAK_CLUSTER] = TEST(FOUNDING, two_established_clusters_refuse_each_other),
     [PH_BREAK_MISSED_CLUSTER] =
         TEST(FOUNDING, a_single_node_keeps_its_states_if_others_have_founded_without_it),
@@ -229,7 +217,6 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_BACKUP_ROSTER] = TEST(BACKUP, an_emptied_and_an_outdated_node_are_not_current),
     [PH_BREAK_BACKUP_VOTERS] = TEST(BACKUP, the_snapshots_overlap_every_majority),
     [PH_BREAK_BACKUP_SETTLED] = TEST(BACKUP, a_lazy_node_settles_only_what_it_has_witnessed),
-    [PH_BREAK_BACKUP_FORK] = TEST(BACKUP, a_backup_needs_the_node_that_may_have_a_fork),
     [PH_BREAK_RESTORE_APART] = TEST(BACKUP, restored_nodes_refuse_a_survivor),
     [PH_BREAK_RESTORE_FOUNDERS] = TEST(BACKUP, nodes_that_are_restored_again_refuse_their_cluster),
     [PH_BREAK_RESTORE_EMPTY] = TEST(BACKUP, empty_nodes_wait_for_the_founders),
@@ -245,13 +232,6 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_UNNAMED] = TEST(LOSSES, voters_whose_names_are_unknown_can_be_forgotten),
     [PH_BREAK_AFTER_LOSS] = TEST(LOSSES, an_owner_is_fenced_by_a_later_pair_that_is_lost),
     [PH_BREAK_UNSURE] = TEST(LOSSES, lazy_disks_are_awaited_together_and_their_loss_is_reported),
-    [PH_BREAK_FORKS] = TEST(FORKS, both_sides_of_a_partition_are_merged_once),
-    [PH_BREAK_KEEP] = TEST(FORKS, a_fork_survives_an_owner_that_crashes_before_merging_it),
-    [PH_BREAK_COVER] = TEST(FORKS, crashes_one_at_a_time_report_no_loss),
-    [PH_BREAK_UNACKNOWLEDGED] = TEST(FORKS, an_unacknowledged_write_is_no_fork),
-    [PH_BREAK_CONTINUED] =
-        TEST(FORKS, an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork),
-    [PH_BREAK_ASKS] = TEST(FORKS, a_claim_waits_for_all_members_in_view),
     [PH_BREAK_OP_STORED] = TEST(STORAGE, an_acknowledged_start_is_on_disk),
     [PH_BREAK_FELLOW_STORED] =
         TEST(STORAGE, a_new_member_is_on_the_disks_of_others_before_it_works),

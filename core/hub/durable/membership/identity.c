@@ -45,7 +45,7 @@ static bool is_recently_replaced(const ph_peer *p, size_t *left) {
 /* Without voters, only the lost peers tell a minority that it is one. The majority gives them up,
  * so that the crashes of years do not add up. */
 static bool may_give_up_lost(const ph_hub *h) {
-  if (ph__is_strict(h) || PH_BROKEN(KEEP_LOST)) return true;
+  if (ph__has_voters(h) || PH_BROKEN(KEEP_LOST)) return true;
   return h->view.agreed && ph__outnumbers_absent(h);
 }
 
@@ -88,18 +88,15 @@ void ph__peers_sweep(ph_hub *h) {
 
 /* ---- Identities and deaths */
 
-/* The others have gone on without this member's claims and votes. With a roster, they have all
- * that was acknowledged, or have reported its loss. Without one, a running node that was only
- * taken for dead is merged like the other side of a partition. */
-static int be_reborn(ph_hub *h, bool forgotten) {
+/* The others have gone on without this member's claims and votes. With voters, they have all that
+ * was acknowledged, or have reported its loss. */
+static int be_reborn(ph_hub *h) {
   ph_peer *old = h->durable.peers.self;
   if (ph__identity_new(h, 0)) return PH_ENOMEM;
   ph_logf(h->env, PH_LOG_WARN,
           "hub %s: the others have given this node up; it joins as a new member", h->id);
   if (h->cfg.store) ph__company_renew(h, h->durable.peers.self->status.id);
-  if (ph__roster_size(h) || h->cfg.store || forgotten)
-    ph__import_all(h, ph__roster_size(h) ? PH_COPY_IMPORTED : PH_COPY_CONTESTED);
-  ph__writers_restart(h);
+  ph__import_all(h, ph__has_voters(h) ? PH_COPY_IMPORTED : PH_COPY_CONTESTED);
   ph__peer_bury(h, old, PH_PEER_DEAD);
   return 0;
 }
@@ -173,7 +170,7 @@ static bool is_own_predecessor(const ph_hub *h, const ph_peer *p) {
 static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64_t flags) {
   if (id == h->durable.peers.self->status.id) {
     if (!(flags & LISTED_DEAD)) return 0;
-    if (be_reborn(h, flags & LISTED_FORGOTTEN)) return PH_ENOMEM;
+    if (be_reborn(h)) return PH_ENOMEM;
   }
   bool is_new = !ph__peer(h, id);
   if (is_new && h->durable.peers.slots >= LISTED_MOST) return 0;
@@ -246,7 +243,8 @@ void ph__former_id_look(ph_hub *h) {
   if (is_absent) ph__peer_bury(h, former, PH_PEER_FORGOTTEN);
 }
 
-/* Without a roster, tables are merged and lineages order the copies, so both can stay. */
+/* An empty roster has no votes that could be lost, and its forks must keep their claims in order to
+ * be reported. */
 static int become_new_member(ph_hub *h) {
   ph_durable *d = &h->durable;
   if (change_id(h)) return PH_ENOMEM;
@@ -255,7 +253,7 @@ static int become_new_member(ph_hub *h) {
     ph__cluster_enter(h, ph_random64(h->env) | 1, ph_wall(h->env));
   ph__cluster_loaded(h, d->cluster.id != 0, false);
   for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) ph__fragments_tidy(h, reg);
-  if (ph__roster_size(h) || !d->roster.number) ph__import_all(h, PH_COPY_IMPORTED);
+  if (!ph__has_empty_roster(h)) ph__import_all(h, PH_COPY_IMPORTED);
   return 0;
 }
 

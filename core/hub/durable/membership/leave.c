@@ -18,12 +18,6 @@ static bool has_stalled_owner(const ph_reg *reg) {
   return false;
 }
 
-/* Without a roster, a transfer of tables may bring a claim back after its copies were retired. */
-static bool is_retired(const ph_reg *reg, const ph_claim *c) {
-  const ph_claim *floor = ph__highest_committed(reg);
-  return floor && ph__epoch_compare(c->epoch, floor->epoch) < 0 && !ph__copy_find(reg, c->epoch);
-}
-
 /* The claims that name this node and could do without it. `partner` is the only node that stays,
  * if that one cannot be alone. */
 static size_t count_needs(const ph_hub *h, uint64_t partner) {
@@ -38,7 +32,7 @@ static size_t count_needs(const ph_hub *h, uint64_t partner) {
     for (const ph_claim *c = reg->claims; c && !(c->flags & PH_CLAIM_DELETED); c = c->next) {
       bool names_self = c->epoch.owner == self || c->epoch.second == self;
       bool names_partner = partner && (c->epoch.owner == partner || c->epoch.second == partner);
-      count += names_self && !has_stalled_owner(reg) && !is_retired(reg, c) &&
+      count += names_self && !has_stalled_owner(reg) &&
                !(names_partner && c->flags & PH_CLAIM_COMMITTED && !c->next);
     }
   }
@@ -128,7 +122,7 @@ static bool will_move_copy(const ph_hub *h, const ph_reg *reg) {
   if (r->child || has_stalled_owner(reg) || ph__is_known_ruined(r)) return false;
   uint64_t self = h->durable.peers.self->status.id;
   for (const ph_claim *c = reg->claims; c && !(c->flags & PH_CLAIM_DELETED); c = c->next)
-    if ((c->epoch.owner == self || c->epoch.second == self) && !is_retired(reg, c)) return true;
+    if (c->epoch.owner == self || c->epoch.second == self) return true;
   return false;
 }
 

@@ -131,7 +131,7 @@ bool ph__purge_needs_round(const ph_hub *h) {
 static void begin_when_due(ph_hub *h) {
   ph_purge *p = &h->durable.purge;
   size_t count = h->durable.registers.tombstones;
-  if (count == 0 || !ph__roster_size(h))
+  if (count == 0 || !ph__has_voters(h))
     p->due = 0;
   else if (!p->due)
     p->due = ph_due(h->env, EVERY_MS + EVERY_MS_A_VOTER * ph__roster_size(h));

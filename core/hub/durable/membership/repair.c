@@ -50,7 +50,7 @@ static pair pair_of(const ph_hub *h, const ph_claim *c) {
 
 static bool holds_state(const ph_hub *h, const ph_reg *reg) {
   if (!reg->claims || !ph__has_claims(reg->row) || ph__is_known_ruined(reg->row)) return false;
-  return reg->row->live || (ph__roster_size(h) > 0 && !ph__is_obsolete(h, reg, reg->claims->num));
+  return reg->row->live || (ph__has_voters(h) && !ph__is_obsolete(h, reg, reg->claims->num));
 }
 
 /* Its holder reports that the child cannot get its state. Without a holder nobody reports that, and
@@ -204,7 +204,8 @@ const char *ph_hub_displaced_voter(const ph_hub *h) {
 /* With a dead voter in the roster, the next replacement could leave a dead majority. */
 static bool is_roster_current(const ph_hub *h) {
   const ph_peer *self = h->durable.peers.self;
-  if (ph__roster_size(h) == 0 || !can_vote(h)) return true;
+  if (ph__has_empty_roster(h)) return false;
+  if (!ph__has_voters(h) || !can_vote(h)) return true;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
     if (!p->voter) continue;
     if (ph__is_dead(p) && !has_absent_successor(h, p)) return false;

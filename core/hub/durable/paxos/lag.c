@@ -3,7 +3,7 @@
  * When a write is overdue, this node probes all voters at once. A voter answers after a write to
  * its disk. A voter is slow if its answer takes about half a second, and several times as long as
  * the fastest one. So no voter is slow if all are. The verdict affects only the choice of pairs,
- * and never their safety. Hubs without a roster do not probe, as their claims wait for all members.
+ * and never their safety.
  *
  * Time is counted in ticks that this node has really run, so its own pauses blame no peer. */
 #include "hub/durable/paxos/writer.h"

@@ -6,9 +6,8 @@
 enum { UNFIT, LEAVING, FAILING, SLOW, DRAINED, SAME_ZONE, FIT };
 
 /* By what the peer says of itself, so all nodes agree. */
-static int announced_fitness(const ph_hub *h, const ph_peer *p) {
-  if (ph__is_dead(p) || !ph__is_responsive(p)) return UNFIT;
-  if (ph__is_strict(h) ? !p->voter : p->status.cluster != h->durable.cluster.id) return UNFIT;
+static int announced_fitness(const ph_peer *p) {
+  if (!p->voter || ph__is_dead(p) || !ph__is_responsive(p)) return UNFIT;
   if (p->member->leaving || ph__partitioned(p->member)) return LEAVING;
   if (p->status.flags & PH_IS_FAILING) return FAILING;
   return ph__drained(p->member) ? DRAINED : FIT;
@@ -16,7 +15,7 @@ static int announced_fitness(const ph_hub *h, const ph_peer *p) {
 
 /* As this node's second, if it answers in time. */
 static int prompt_fitness(const ph_hub *h, const ph_peer *p) {
-  int announced = announced_fitness(h, p);
+  int announced = announced_fitness(p);
   if (!p->status.zone || !ph__is_same_zone(h, p, h->durable.peers.self)) return announced;
   if (h->durable.zones.rule == PH_ZONES_REQUIRED) return UNFIT;
   return announced == FIT ? SAME_ZONE : announced;
@@ -26,13 +25,13 @@ static int prompt_fitness(const ph_hub *h, const ph_peer *p) {
 static int fitness(const ph_hub *h, const ph_peer *p) {
   if (!p || p == h->durable.peers.self) return UNFIT;
   int prompt = prompt_fitness(h, p);
-  return p->paxos.lag.is_slow && prompt > SLOW && ph__is_strict(h) ? SLOW : prompt;
+  return p->paxos.lag.is_slow && prompt > SLOW ? SLOW : prompt;
 }
 
 bool ph__has_two_fit_zones(const ph_hub *h) {
   const ph_peer *first = NULL;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    if (announced_fitness(h, p) != FIT) continue;
+    if (announced_fitness(p) != FIT) continue;
     if (first && !ph__is_same_zone(h, first, p)) return true;
     first = p;
   }
@@ -42,14 +41,13 @@ bool ph__has_two_fit_zones(const ph_hub *h) {
 bool ph__has_undrained_pair(const ph_hub *h) {
   if (h->durable.zones.rule == PH_ZONES_REQUIRED) return ph__has_two_fit_zones(h);
   size_t fit = 0;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) fit += announced_fitness(h, p) == FIT;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) fit += announced_fitness(p) == FIT;
   return fit >= 2;
 }
 
 /* Without a second, nothing is acknowledged while a second could be had. */
 bool ph__may_be_alone(const ph_hub *h) {
-  if (ph__roster_size(h) > 1) return false;
-  if (ph__is_strict(h) && !h->durable.peers.self->voter) return false;
+  if (ph__roster_size(h) > 1 || !h->durable.peers.self->voter) return false;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->phase == PH_INCLUDED && m->standing != PH_SEALED && !m->leaving && !ph__partitioned(m))
       return false;
@@ -115,7 +113,7 @@ static const ph_peer *next_in_order(ph_hub *h, const ph_row *r, const ph_peer *o
   size_t found = ph__homes_of(h, r, h->placement.ring.node_count, h->placement.homes);
   for (size_t i = 0; i < found; i++) {
     const ph_peer *p = h->placement.homes[i]->peer;
-    if (!p || p == owner || p == absent || announced_fitness(h, p) != FIT) continue;
+    if (!p || p == owner || p == absent || announced_fitness(p) != FIT) continue;
     if (!owner || !p->status.zone || !ph__is_same_zone(h, p, owner)) return p;
     if (!in_same_zone) in_same_zone = p;
   }

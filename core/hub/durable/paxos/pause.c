@@ -6,9 +6,9 @@
 #include "hub/host/backup.h"
 #include "hub/internal.h"
 
-/* Without a roster, a stalled member could resume and commit alone, unnoticed by the others. */
+/* Without voters, a stalled member could resume and found a cluster, unnoticed by the others. */
 bool ph__may_miss_pause(const ph_hub *h, const ph_peer *p) {
-  return ph__roster_size(h) && p->member && ph__left_out(p->member);
+  return ph__has_voters(h) && p->member && ph__left_out(p->member);
 }
 
 uint64_t ph_hub_pause(ph_hub *h, uint64_t ms) {
@@ -59,7 +59,7 @@ static bool has_enough_working_disks(const ph_hub *h) {
     present++;
     working += !(p->status.flags & PH_IS_FAILING);
   }
-  size_t all = ph__roster_size(h) ? ph__roster_size(h) : present;
+  size_t all = ph__has_voters(h) ? ph__roster_size(h) : present;
   bool may_lack_pair = working + 2 <= all;
   return 2 * working > all && !may_lack_pair;
 }

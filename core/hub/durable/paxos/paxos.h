@@ -2,8 +2,7 @@
  *
  * The protocol is vertical Paxos. Writes go to a pair of nodes, the owner and its second, in one
  * round trip. A claim records each pair with a majority of the roster, and fences all lower claims.
- * Without a quorum strategy the roster is empty: a claim then asks all reachable members, and forks
- * are merged by their lineages. */
+ * A hub without voters takes no claims: see may_claim and takes_claims. */
 #ifndef PH_HUB_DURABLE_PAXOS_H
 #define PH_HUB_DURABLE_PAXOS_H
 

@@ -23,7 +23,7 @@ static bool can_stand_in(ph_hub *h, const ph_row *r, const ph_member *m) {
   const ph_peer *p = ph__peer_of(h, m);
   if (!p || !ph__is_responsive(p)) return false;
   if (p->status.flags & (PH_IS_CATCHING_UP | PH_IS_FAILING)) return false;
-  if (ph__roster_size(h) > 0 && !p->voter) return false;
+  if (!p->voter) return false;
   return m != &h->self || !ph__declines(h, r);
 }
 

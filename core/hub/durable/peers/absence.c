@@ -30,8 +30,8 @@ static size_t count_silent_targets(const ph_hub *h) {
  * absent on the other. So each member also needs a majority of its own targets and itself. One that
  * lacks it lists its silent targets in its status, which holds up all others. */
 
-/* The loss of seeds must not hold up the first save of a majority that has seen it. The switch
- * makes no such exception, since children go on while it waits. */
+/* The loss of seeds must not hold up the first save of a majority that has seen it. An empty roster
+ * gets no such exception, since those seeds may have states. */
 static size_t count_excused_targets(const ph_hub *h) {
   return h->durable.roster.number ? 0 : ph_node_lost_targets(h->node);
 }
@@ -122,5 +122,5 @@ bool ph__outnumbers_absent(const ph_hub *h) {
  * a minority ends no start. */
 bool ph__may_be_split(const ph_hub *h, const ph_copy *c) {
   bool misses_peer = h->durable.peers.may_be_split || (c->may_be_fork && !ph__all_met(h));
-  return misses_peer && !(ph__is_strict(h) && ph__quorum_size(h));
+  return misses_peer && !ph__quorum_size(h);
 }

@@ -16,7 +16,7 @@ typedef enum ph_register_row {
   PH_R_PATCH,     /* number of the write, sync, counter, patch */
   PH_R_WROTE,     /* counter, number of the write, disk */
   PH_R_RETIRE,    /* claim, lineage */
-  PH_R_FORKED,    /* counter: claim again, for the sender has a fork or has lost its copy */
+  PH_R_FORKED,    /* counter: claim again, for the sender has lost its copy */
   PH_R_TABLE,     /* token, claims */
   PH_R_BARRIER,   /* roster, token; the id is unused, or PH_PROBE_ID */
   PH_R_STORED,    /* roster, token: all before that barrier is on disk */

@@ -69,7 +69,7 @@ int ph__r_copy_or_delta(ph_hub *h, ph_rows *in, ph_copy **out) {
 /* A node that returns after a crash may claim before it knows that its copy is retired. A grant
  * would tell it so too, but together with all records. */
 bool ph__retire_claimants_copy(ph_hub *h, const ph_reg *reg, const ph_peer *to, ph_epoch have) {
-  const ph_claim *last = ph__roster_size(h) ? ph__highest_committed(reg) : NULL;
+  const ph_claim *last = ph__highest_committed(reg);
   bool is_retired = last && have.counter && ph__epoch_compare(have, last->epoch) < 0;
   if (!is_retired || !reg->copies || !ph__is_worth_caching(h, reg->copies)) return false;
   if (!ph__id_has_storage(to->status.id)) return false;

@@ -207,15 +207,7 @@ int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) {
   ph_key state = {0};
   int err = p->middle.p ? patch_state(h, c->state, p, &state) : 0;
   if (err) return err;
-  ph_bytes *lineage = p->lineage.p ? ph_bytes_new(h->env, p->lineage.p, p->lineage.n) : NULL;
-  if ((p->lineage.p && !lineage) || ph__copy_update(h, c, state, p->changes) < 0) {
-    ph_bytes_unref(h->env, lineage);
-    return PH_ENOMEM;
-  }
-  if (lineage) {
-    ph_bytes_unref(h->env, c->lineage);
-    c->lineage = lineage;
-  }
+  if (ph__copy_update(h, c, state, p->changes) < 0) return PH_ENOMEM;
   if (c->version != p->to && !state.p) ph__copy_changed(h, c);
   c->version = p->to;
   c->may_be_fork = p->may_be_fork;

@@ -56,8 +56,8 @@ void ph__copy_state_damaged(ph_hub *h, ph_copy *c);
 void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c);
 void ph__copy_segment_damaged(ph_hub *h, ph_copy *c);
 void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg);
-bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start);
-bool ph__is_remains(const ph_hub *h, const ph_copy *c);
+bool ph__has_remains(const ph_reg *reg, ph_number start);
+bool ph__is_remains(const ph_copy *c);
 bool ph__is_known_ruined(const ph_row *r); /* Its holder, on any node, has announced that. */
 void ph__register_note_ruin(ph_reg *reg);  /* see ph_reg.was_ruined */
 /* True if this node belongs to the last pair that has committed, and does not have its value. */

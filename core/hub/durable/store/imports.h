@@ -10,6 +10,6 @@
 
 uint64_t ph__own_horizon(const ph_hub *h);
 uint64_t ph__start_clock(ph_hub *h, const ph_spec *spec); /* for a start that is accepted now */
-bool ph__may_have_import(const ph_hub *h, const ph_peer *importer, const ph_reg *reg);
+bool ph__may_have_import(const ph_peer *importer, const ph_reg *reg);
 
 #endif

@@ -87,7 +87,7 @@ ph_claim *ph__claim_find(const ph_reg *reg, ph_epoch e);
 ph_claim *ph__highest_committed(const ph_reg *reg);
 /* Inserts the claim, or adds its flags to the known one. PH_ENOMEM: nothing has changed. */
 int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c) PH_MUST_CHECK;
-/* The same, and with a roster a committed claim retires all lower claims and their copies. */
+/* The same, and with voters a committed claim retires all lower claims and their copies. */
 int ph__claim_learn(ph_hub *h, ph_reg *reg, const ph_claim *c) PH_MUST_CHECK;
 void ph__claim_drop(ph_hub *h, ph_reg *reg, ph_claim *c);         /* with its copy */
 void ph__w_claim(ph_batch *b, const ph_claim *c, unsigned flags); /* of its flags only these */
@@ -143,8 +143,8 @@ int ph__r_copy(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK;
 /* ---- retention.c */
 /* True if the copy's start has ended, and no later start of the id is to inherit the state. */
 bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num);
-/* Drops those that are obsolete, or have lost. `in_use` is that of a live instance, or NULL. */
-void ph__copies_tidy(ph_hub *h, ph_reg *reg, const ph_copy *in_use);
+/* Drops those that are obsolete, or have lost. */
+void ph__copies_tidy(ph_hub *h, ph_reg *reg);
 void ph__register_relist(ph_hub *h, ph_reg *reg); /* frees it if it is empty */
 uint64_t ph__unattended_run(ph_hub *h);
 /* True if the row has a register that no node has held a child for, for a second or more. */

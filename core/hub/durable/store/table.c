@@ -192,7 +192,7 @@ int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c) {
 }
 
 int ph__claim_learn(ph_hub *h, ph_reg *reg, const ph_claim *c) {
-  bool retires = ph__roster_size(h) > 0;
+  bool retires = ph__has_voters(h); /* an empty roster may have forks: see first_roster.c */
   const ph_claim *floor = retires ? ph__highest_committed(reg) : NULL;
   if (floor && ph__epoch_compare(c->epoch, floor->epoch) < 0) return 0;
   int err = ph__claim_insert(h, reg, c);

@@ -23,11 +23,9 @@ enum {
 #define SC_THREE_OF_FIVE "static_quorum quorum_size=3 startup_confirm=true"
 #define SC_ANY_SIDE      "dynamic_quorum quorum_size=1"
 #define SC_DEFAULT       "divergence"
-/* The same on nodes that pose as 0.9.0, until hs.releases_behind is reset. They have no roster. */
-#define SC_OLD_MODE "divergence in 0.9.0"
 
 /* One of each kind, for rules that hold under all. */
-enum { SC_WITHOUT_QUORUM = 1 /* from this one on */, SC_KINDS = 3 };
+enum { SC_WITHOUT_QUORUM = 1 /* from this one on */, SC_KINDS = 2 };
 extern const char *const sc_kinds[SC_KINDS];
 
 typedef enum sc_storage { SC_MEMORY, SC_INTERVAL, SC_ALWAYS } sc_storage;
@@ -47,8 +45,7 @@ typedef struct sc {
 sc *sc_apart(int nodes, const char *strategy, sc_storage storage); /* nobody has joined yet */
 sc *sc_new(int nodes, const char *strategy, sc_storage storage);   /* all are in one view */
 void sc_free(sc *s);
-/* Founds the cluster by starting another child. Without a roster, the child that founds the cluster
- * gets any node as its second. */
+/* Founds the cluster by starting another child. */
 void sc_found(sc *s);
 void sc_crash(sc *s, const char *nodes);
 void sc_leave(sc *s, const char *nodes); /* gracefully, one after the other */

@@ -61,15 +61,13 @@ void ph__w_patch(ph_buf *b, const ph_patch *p) {
   ph_w_uint(b, p->tail);
   ph__w_bytes(b, p->middle.p, p->middle.n);
   ph__w_bytes(b, p->changes.p, p->changes.n);
-  ph__w_bytes(b, p->lineage.p, p->lineage.n);
+  ph_w_nil(b); /* unused */
 }
 
 int ph__r_patch(ph_reader *r, ph_patch *out) {
-  ph_lineage parsed;
   if (ph_r_uint(r, &out->from) || ph_r_uint(r, &out->to) || ph_r_uint(r, &out->wake_at) ||
       ph_r_bool(r, &out->may_be_fork) || ph_r_u32(r, &out->head) || ph_r_u32(r, &out->tail) ||
-      ph__r_bytes(r, &out->middle) || ph__r_bytes(r, &out->changes) ||
-      ph__r_bytes(r, &out->lineage))
+      ph__r_bytes(r, &out->middle) || ph__r_bytes(r, &out->changes) || ph_r_skip(r))
     return PH_EMALFORMED;
-  return ph__keyed_check(out->changes) ? PH_EMALFORMED : ph__lineage_parse(out->lineage, &parsed);
+  return ph__keyed_check(out->changes) ? PH_EMALFORMED : 0;
 }
