@@ -161,8 +161,10 @@ void ph__w_peers(const ph_hub *h, ph_buf *b, ph_listing listing) {
 }
 
 /* A new member may get the roster through another new one, before it meets a node that knows the
- * storage which had its name. bury_predecessors would then take it for an old member. */
+ * storage which had its name. bury_predecessors would then take it for an old member.
+ * The former id of a torn copy bears this name too, but may belong to a running node. */
 static bool is_own_predecessor(const ph_hub *h, const ph_peer *p) {
+  if (p->status.id == h->durable.founding.former_id) return false;
   bool is_joining = !h->durable.roster.number || h->durable.founding.is_newcomer;
   return is_joining && !p->member && strcmp(p->name, h->durable.peers.self->name) == 0;
 }
