@@ -1,7 +1,7 @@
 /* Durable children: no state that a caller was told is lost with one node.
  *
- * Each child counts what it hears, and answers calls with that count. Merged counts are added, so
- * one that is too low shows that something is lost, also after a cut. A crash may take a told count
+ * Each child counts what it hears, and answers calls with that count. A count that is too low
+ * shows that something is lost, also after a cut. A crash may take a told count
  * along only if there was a fault shortly before: then the last two nodes may have gone together.
  * Under a quorum strategy, a state is copied again only once the quorum and a majority are back.
  *
@@ -115,8 +115,7 @@ void sim_durable_check(sim *s) {
   for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE; id++) {
     const hs_kid *k = sim_kid_of(s, id);
     int keepers = 0, nodes = 0;
-    bool was_dropped = s->dropped[id];
-    bool may_be_deleted = s->shaken[id] || was_dropped;
+    bool may_be_deleted = s->shaken[id] || s->dropped[id];
     if (k && s->most_told[id])
       sim_count(s, k->heard < s->most_told[id] ? SIM_LOSS_EXCUSED : SIM_LOSS_CHECKED);
     if (k && !s->dropped[id] && k->heard < s->most_told[id])
@@ -131,8 +130,6 @@ void sim_durable_check(sim *s) {
       start->has_ended = false;
       s->told[id].count = 0;
     }
-    /* A fork that misses the switch to a roster is reported, and not merged. */
-    if (was_dropped && sim_mixes_releases(s)) s->told[id].count = 0;
     if (k->heard < s->told[id].count && s->trace) sim_replicas_trace(s, id);
     if (k->heard < s->told[id].count)
       sim_fail(s, "c%d has told %llu, and knows of %llu", id, (unsigned long long)s->told[id].count,

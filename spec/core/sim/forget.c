@@ -22,8 +22,7 @@ static bool has_started(const sim *s, const char *name) {
 static void check(sim *s, int i, const char *name) {
   const ph_hub *h = sim_hub(s, i);
   size_t len = strlen(name);
-  bool is_all_old = s->weather & SIM_OLD_MODE && !sim_mixes_releases(s);
-  if (s->w->durable && !is_all_old) return; /* with a roster, ended starts are kept */
+  if (s->w->durable) return; /* with a roster, ended starts are kept */
   for (const ph_requester *q = NULL; h && (q = ph__requester_after(h, q));)
     if (!q->forgotten && q->name_len == len && memcmp(q->name, name, len) == 0 &&
         !has_started(s, name))

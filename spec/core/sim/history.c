@@ -28,14 +28,9 @@ uint64_t sim_extra_start_ms(const sim *s) {
   return s->w->slow_start_ms - USUAL_START_MS;
 }
 
-bool sim_mixes_releases(const sim *s) {
-  return s->weather & SIM_OLD_MODE && s->seed % 2 == 0;
-}
-
-/* Of the next node that starts. With mixed releases, the hub switches to a roster and back. */
+/* Of the next node that starts. In every third durable history, some pose as the last release. */
 static void draw_release(sim *s) {
-  if (s->weather & SIM_OLD_MODE)
-    s->w->releases_behind = !sim_mixes_releases(s) || sim_below(s, 4) == 0;
+  if (s->weather & SIM_DURABLE && s->seed % 3 == 0) s->w->releases_behind = sim_below(s, 2) == 0;
 }
 
 static void begin(sim *s) {

@@ -140,7 +140,6 @@ void sim_num_free(sim *s, sim_num *x) {
 /* doc/guarantees.md: once the loss of a majority has been reported, a stopped child may come back,
  * because its tombstone is gone. It needs a new start if some node remembers the end of the old
  * one. Without that report the new start stays unknown here, and fails the history.
- * The same happens to a child that was stopped by a node which has missed the switch to a roster.
  * During a fault, a start whose function has failed on one node may have run and saved on another
  * before its requester withdraws it. That state is kept too (doc/hubs/hub_guarantees.md). */
 void sim_revived(sim *s, const hs_node *n, int id) {
@@ -149,7 +148,7 @@ void sim_revived(sim *s, const hs_node *n, int id) {
   const sim_num *old = sim_num_of(s, n, id, reg->writer->handle->num);
   if (!old) return;
   bool has_failed_elsewhere = old->has_failed_in_fault && old->ran;
-  if (!(s->majority_lost || sim_mixes_releases(s) || has_failed_elsewhere)) return;
+  if (!s->majority_lost && !has_failed_elsewhere) return;
   sim_num *x = num_new(s, id, n->host, n->hub->requests.next_start - 1, old->kind);
   x->fate = SIM_DONE;
   x->done_at = sim_now(s);
@@ -239,21 +238,6 @@ void sim_left(sim *s, int i) {
     }
 }
 
-/* True if the hub has no roster, and another node holds the same start without moving or stopping
- * it. A slow start can keep such a pair long after the heal. No tombstone is written then, because
- * it would delete what the other instance has acknowledged (children/linger.c). */
-static bool has_unfenced_rival(const sim *s, const hs_kid *k, const sim_num *x) {
-  if (!(s->weather & SIM_OLD_MODE) || ph__roster_size(k->n->hub) > 0) return false;
-  for (int i = 0; i < s->w->count; i++) {
-    ph_hub *h = i == k->n->host ? NULL : sim_hub(s, i);
-    const ph_row *r = h ? row_of(h, k->id) : NULL;
-    const ph_child *c = r ? r->child : NULL;
-    if (!c || ph__move_of(c) || ph__own_fact(c)->state == PH_FACT_STOPPING) continue;
-    if (sim_num_of(s, &s->w->n[i], k->id, ph__child_num(c)) == x) return true;
-  }
-  return false;
-}
-
 void sim_own_end(sim *s, const hs_kid *k) {
   sim_num *x = sim_num_of(s, k->n, k->id, k->num);
   const ph_row *r = row_of(k->n->hub, k->id);
@@ -266,7 +250,6 @@ void sim_own_end(sim *s, const hs_kid *k) {
   if (!works && s->finishing != k) return;
   /* A durable child ends with its tombstone, which an instance that was replaced cannot write. */
   if (s->w->durable && !sim_calm(s)) return;
-  if (has_unfenced_rival(s, k, x)) return;
   x->must_end = true;
   x->lost = false;
   x->end_host = k->n->host;

@@ -2,11 +2,12 @@
  * stand still and come back in any order, while disks are slow, fail or are replaced, and clients
  * go on.
  *
- * Each child is durable and counts its calls, and has one client. Without cuts the check is exact
+ * Each child is durable and counts its calls, and has one client. The check is exact
  * at every answer: the count is higher than the last one, and no higher than the calls that were
  * made. No child runs whose stop was answered, and at rest each one runs whose start was. With cuts
- * both sides go on, so that is checked at rest only. If disks are written at intervals, a crash may
- * take the last answers back. In a third of the histories, the nodes pose as 0.9.0. */
+ * a stop is checked at rest only, since a minority may not have heard of it. If disks are written
+ * at intervals, a crash may take the last answers back. In a third of the histories, the nodes pose
+ * as the last release. */
 #include "sim.h"
 
 enum { KIDS = 12, CALL_MS = 3000, REST_MS = 90000, INTERVAL_MS = 1200, TOLD = 512, ROUNDS = 30 };
@@ -64,7 +65,7 @@ static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
   }
   c->calls += m->data[0] == COUNTS;
   k->heard += m->data[0] == COUNTS;
-  if (k->heard > c->calls && !o->cuts && o->w->always)
+  if (k->heard > c->calls && o->w->always)
     sim_fail(o->s, "c%d counts %llu, and was called %llu times", c->id,
              (unsigned long long)k->heard, (unsigned long long)c->calls);
   if (c->call.busy && m->data[1] == c->call.value[1]) {
@@ -83,7 +84,7 @@ static void answered(hs_call *call) {
        call->err ? ph_err_code(call->err) : "ok");
   if (call->err || c->from != c->start) return;
   s->sum->heard++;
-  if (c->heard < told(c) + (call->value[0] == COUNTS) && !c->o->cuts)
+  if (c->heard < told(c) + (call->value[0] == COUNTS))
     sim_fail(s, "c%d has told %llu, and now %llu", c->id, (unsigned long long)told(c),
              (unsigned long long)c->heard);
   if (c->heard <= told(c)) return;
@@ -298,7 +299,7 @@ static void come_to_rest(outages *o) {
 }
 
 static void judge(outages *o) {
-  run(o, 100); /* states from behind a cut are merged */
+  run(o, 100);
   for (int i = 0; i < o->w->count; i++)
     PH_EACH(const hs_kid, k, &o->w->n[i].kids, list) {
       const client *c = &o->clients[k->id];
@@ -392,11 +393,11 @@ static void disks_fail(outages *o) {
   for (int k = 0; power && k < o->w->count; k++) crash(o, k);
 }
 
-/* From rest. It comes back all the same, with what it has started. With a roster, the survivor of
+/* From rest. It comes back all the same, with what it has started. The survivor of
  * two nodes has no majority, and comes to rest only once the other is forgotten. */
 static void is_forgotten(outages *o) {
   int i = some(o, is_up);
-  bool loses_majority = o->w->count == 2 && !o->w->releases_behind;
+  bool loses_majority = o->w->count == 2;
   crash(o, i);
   run(o, 4000);
   if (!loses_majority) come_to_rest(o);

@@ -70,9 +70,6 @@ enum {
   SIM_ALWAYS = SIM_AWAY | SIM_SHORT_CUTS | SIM_BLOCKS
 };
 
-/* Nodes pose as 0.9.0, and so have no roster: all of them, or some in every other history. */
-#define SIM_OLD_MODE (1u << 31)
-
 /* of a static child; MAYBE: nobody has heard whether it was stopped, or all who have are gone */
 typedef enum sim_static { SIM_LIVES, SIM_MAYBE, SIM_STOPPED } sim_static;
 
@@ -318,7 +315,6 @@ void sim_run(sim *s, uint64_t ms);
 bool sim_until(sim *s, bool (*cond)(hs *w, void *arg), void *arg, uint64_t ms);
 bool sim_calm(sim *s); /* messages must arrive */
 bool sim_is_cut(const sim *s);
-bool sim_mixes_releases(const sim *s);     /* see SIM_OLD_MODE */
 uint64_t sim_extra_start_ms(const sim *s); /* by which a slow start exceeds the usual 200 ms */
 bool sim_whole(const sim *s);              /* nothing is cut, paused, away or slow */
 void sim_fault(sim *s);                    /* one happens now */
@@ -417,7 +413,6 @@ bool sim_replicas_can_move(const ph_hub *h);
 bool sim_replicas_are_complete(const ph_hub *h); /* It waits for no other node's storage. */
 uint64_t sim_cluster_of(const ph_hub *h);        /* differs between clusters founded apart */
 uint64_t sim_replica_own_count(const ph_row *r); /* of the state that this owner has in memory */
-bool sim_replica_has_forks(const ph_row *r);
 void sim_replicas_trace(sim *s, int id);
 
 /* ---- sleep.c */

@@ -42,7 +42,6 @@ static bool is_awaited(const sim *s, const ph_row *r) {
 static void check_sleeper(sim *s, int host, int id, const ph_child *c) {
   uint64_t wake_at = ph__saver_of(c)->handle.wake_at, now = ph_wall(c->hub->env);
   if (wake_at < now - LATE_MS) sim_fail(s, "c%d sleeps on node %d past its alarm", id, host);
-  if (sim_replica_has_forks(c->row)) sim_fail(s, "c%d sleeps on node %d beside a fork", id, host);
   if (has_timer(sim_replica_own_count(c->row)) != (wake_at != PH_WAKE_NEVER))
     sim_fail(s, "c%d sleeps on node %d with the mark of another state", id, host);
 }

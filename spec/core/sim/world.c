@@ -541,9 +541,6 @@ static void on_log(void *ctx, hs_node *n, int level, const char *line) {
       s->dropped[id] = true;
       s->told[id].count = 0;
     }
-  /* Simulated nodes keep their lost peers, so only one side of a partition switches to a roster. */
-  if (level == PH_LOG_ERROR && strstr(line, "each took itself for the majority"))
-    sim_fail(s, "node %d logs: %s", n->host, line);
   /* No simulated node sends anything malformed. */
   if (level <= PH_LOG_WARN && strstr(line, ph_err_text(PH_EMALFORMED)))
     sim_fail(s, "node %d logs: %s", n->host, line);

@@ -24,8 +24,8 @@ enum {
 #define SC_ANY_SIDE      "dynamic_quorum quorum_size=1"
 #define SC_DEFAULT       "divergence"
 
-/* One of each kind, for rules that hold under all. */
-enum { SC_WITHOUT_QUORUM = 1 /* from this one on */, SC_KINDS = 2 };
+/* One with a quorum and one without, for rules that hold under both. */
+enum { SC_KINDS = 2 };
 extern const char *const sc_kinds[SC_KINDS];
 
 typedef enum sc_storage { SC_MEMORY, SC_INTERVAL, SC_ALWAYS } sc_storage;

@@ -112,37 +112,6 @@ static void assert_names(sc *s, int node) {
   if (!strstr(file.export.why, s->w->n[node].name)) fail_msg("%s", file.export.why);
 }
 
-/* Node 0 has written alone, behind a partition. The others have a later claim, and learn of that of
- * node 0 as from a table, with or without having merged the fork. */
-static int back_up_without_node_0(sc *s, bool merges) {
-  s->w->n[1].hub->durable.registers.counter = PH_COUNTER_MOST / 2; /* ahead of all clocks */
-  sc_partition(s, "0|12");
-  sc_await_view(s, "12");
-  sc_count_to(s, 0, SAVED, SAVED + 1);
-  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), SAVED);
-  ph_claim alone = {.epoch = hs_row(s->w, 0, s->id)->reg->claims->epoch};
-  if (merges) sc_heal(s);
-  sc_ms(s, SC_SILENCE_MS);
-  sc_crash(s, "0");
-  sc_ms(s, SC_SILENCE_MS);
-  ph_reg *reg = hs_row(s->w, 2, s->id)->reg;
-  alone.num = reg->claims->num;
-  assert_int_equal(ph__claim_learn(s->w->n[2].hub, reg, &alone), 0);
-  sc_ms(s, 1500);
-  assert_non_null(ph__claim_find(reg, alone.epoch));
-  return back_up_at_once(s, "12", 1);
-}
-
-static void a_backup_needs_the_node_that_may_have_a_fork(void **state) {
-  (void)state;
-  for (int merges = 0; merges < 2; merges++) {
-    sc *s = counting(3, SC_OLD_MODE, SC_ALWAYS);
-    assert_int_equal(back_up_without_node_0(s, merges), merges ? 0 : PH_ECONFLICT);
-    if (!merges) assert_names(s, 0);
-    sc_free(s);
-  }
-}
-
 enum { ROW_BYTES = 50, SLEEP_AFTER_MS = 1000 };
 
 /* Three nodes that are down. The file has a sleeper that has counted to 2. */
@@ -483,54 +452,48 @@ static void empty_nodes_wait_for_the_founders(void **state) {
 
 static void a_single_founder_admits_empty_nodes(void **state) {
   (void)state;
-  for (int kind = SC_WITHOUT_QUORUM; kind < SC_KINDS; kind++) {
-    sc *s = backed_up(sc_kinds[kind]);
-    restore(s, "2", IDENTITY);
-    for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
-    sc_restart(s, "012");
-    assert_all_read(s, SAVED);
-    sc_free(s);
-  }
+  sc *s = backed_up(SC_DEFAULT);
+  restore(s, "2", IDENTITY);
+  for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
+  sc_restart(s, "012");
+  assert_all_read(s, SAVED);
+  sc_free(s);
 }
 
 static void a_restored_cluster_refuses_the_original(void **state) {
   (void)state;
-  for (int kind = SC_WITHOUT_QUORUM; kind < SC_KINDS; kind++) {
-    sc *s = backed_up(sc_kinds[kind]);
-    sc_restart(s, "012");
-    assert_all_read(s, SAVED + 1);
-    sc_crash(s, "2");
-    sc_partition(s, "01|2");
-    restore(s, "2", IDENTITY);
-    sc_restart(s, "2");
-    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
-    hs_ms(s->w, 2000);
-    sc_heal(s);
-    hs_ms(s->w, SC_SILENCE_MS);
-    assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
-    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED + 1);
-    sc_free(s);
-  }
+  sc *s = backed_up(SC_DEFAULT);
+  sc_restart(s, "012");
+  assert_all_read(s, SAVED + 1);
+  sc_crash(s, "2");
+  sc_partition(s, "01|2");
+  restore(s, "2", IDENTITY);
+  sc_restart(s, "2");
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+  hs_ms(s->w, 2000);
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED + 1);
+  sc_free(s);
 }
 
 static void a_restore_into_running_nodes_refuses_a_survivor_too(void **state) {
   (void)state;
-  for (int kind = SC_WITHOUT_QUORUM; kind < SC_KINDS; kind++) {
-    sc *s = backed_up(sc_kinds[kind]);
-    ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
-    for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
-    sc_restart(s, "01");
-    ph_hub_want_cluster(s->w->n[0].hub);
-    hs_ms(s->w, SC_SILENCE_MS);
-    for (int i = 0; i < 2; i++)
-      assert_int_equal(ph_hub_restore(s->w->n[i].hub, entries, IDENTITY, i == 0), 0);
-    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
-    sc_restart(s, "2");
-    hs_ms(s->w, SC_SILENCE_MS);
-    assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
-    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
-    sc_free(s);
-  }
+  sc *s = backed_up(SC_DEFAULT);
+  ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
+  for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
+  sc_restart(s, "01");
+  ph_hub_want_cluster(s->w->n[0].hub);
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 2; i++)
+    assert_int_equal(ph_hub_restore(s->w->n[i].hub, entries, IDENTITY, i == 0), 0);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+  sc_restart(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+  sc_free(s);
 }
 
 static bool has_founded(hs *w, void *arg) {
@@ -730,15 +693,18 @@ static void a_loader_learns_of_the_end_from_a_member(void **state) {
   sc_free(s);
 }
 
-/* Node 2 hears nothing of the others' loads. They serve, and then get new directories in turn. */
+/* Node 2 hears nothing of the others' loads. They serve, forget it, and then get new directories in
+ * turn. */
 static void a_loader_does_not_condemn_the_successors_of_the_others(void **state) {
   (void)state;
-  sc *s = marked(SC_OLD_MODE, "012");
+  sc *s = marked(SC_DEFAULT, "012");
   load(s, "2");
   hs_ms(s->w, 100);
   sc_crash(s, "2");
   load(s, "01");
   sc_count_to(s, 0, SAVED, SAVED + 1);
+  sc_forget(s, 0, "2");
+  hs_ms(s->w, SC_PATIENCE_MS);
   for (int i = 0; i < 2; i++) {
     restart_empty(s, i ? "1" : "0");
     hs_ms(s->w, SC_PATIENCE_MS);
@@ -845,7 +811,6 @@ int main(void) {
       cmocka_unit_test(the_snapshots_overlap_every_majority),
       cmocka_unit_test(any_one_snapshot_may_be_left_out),
       cmocka_unit_test(a_lazy_node_settles_only_what_it_has_witnessed),
-      cmocka_unit_test(a_backup_needs_the_node_that_may_have_a_fork),
       cmocka_unit_test(restored_states_need_one_of_their_two_nodes),
       cmocka_unit_test(only_restored_children_wait_for_absent_importers),
       cmocka_unit_test(an_old_copy_does_not_count_beside_a_later_import),

@@ -110,7 +110,7 @@ static void check_reuse(sc *s, int node) {
 
 static void a_returning_owner_is_not_sent_its_records(void **state) {
   (void)state;
-  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_OLD_MODE, SC_THREE_OF_FIVE};
+  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_DEFAULT, SC_THREE_OF_FIVE};
   for (int i = 0; i < 12; i++) {
     sc_storage storage = i & 1 ? SC_ALWAYS : SC_INTERVAL;
     sc *s = begin(i < 8 ? 3 : 5, strategies[i / 4], storage, i & 2 ? SLEEP_AFTER_MS : 0);
@@ -136,7 +136,7 @@ static void a_former_second_is_not_sent_its_records(void **state) {
 static void a_node_that_has_crashed_is_not_sent_its_records(void **state) {
   (void)state;
   for (int i = 0; i < 2; i++) {
-    sc *s = begin(3, i ? SC_OLD_MODE : SC_TWO_OF_THREE, SC_ALWAYS, SLEEP_AFTER_MS);
+    sc *s = begin(3, i ? SC_DEFAULT : SC_TWO_OF_THREE, SC_ALWAYS, SLEEP_AFTER_MS);
     sc_crash(s, "0");
     hs_ms(s->w, SC_PATIENCE_MS);
     come_back(s, 0);
@@ -299,28 +299,6 @@ static void a_rewrite_of_the_storage_ends_a_cache_in_memory(void **state) {
   sc_free(s);
 }
 
-static bool has_fork(hs *w, void *s) {
-  (void)w;
-  const ph_writer *writer = register_at(s, 0)->writer;
-  return writer && writer->forks;
-}
-
-static void a_fork_is_merged_with_its_records(void **state) {
-  (void)state;
-  sc *s = begin(3, SC_OLD_MODE, SC_ALWAYS, SLEEP_AFTER_MS);
-  leave(s, 0);
-  sc_partition(s, "1|2");
-  sc_await_view(s, "2");
-  sc_count_to(s, 1, 2, 3);
-  sc_count_to(s, 2, 2, 4);
-  sc_crash(s, "12");
-  sc_heal(s);
-  sc_restart(s, "012");
-  assert_true(hs_until(s->w, has_fork, s, SC_PATIENCE_MS));
-  assert_true(register_at(s, 0)->writer->forks->state->len > VALUE);
-  sc_free(s);
-}
-
 /* ---- Removal */
 
 static void an_unused_cache_is_removed(void **state) {
@@ -383,7 +361,6 @@ int main(void) {
       cmocka_unit_test(a_cache_settles_no_claim),
       cmocka_unit_test(damaged_cached_records_never_become_a_copy),
       cmocka_unit_test(a_rewrite_of_the_storage_ends_a_cache_in_memory),
-      cmocka_unit_test(a_fork_is_merged_with_its_records),
       cmocka_unit_test(an_unused_cache_is_removed),
       cmocka_unit_test(a_full_disk_gives_up_its_cache),
       cmocka_unit_test(a_cache_ends_with_its_child),

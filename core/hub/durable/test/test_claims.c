@@ -19,10 +19,11 @@ static void a_reply_waits_for_the_second_node(void **state) {
 
 static void a_read_waits_for_earlier_writes(void **state) {
   (void)state;
-  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_MEMORY);
+  sc_found(s);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
-  sc_blackhole(s, "0|12");
+  sc_blackhole(s, "0|12"); /* under its leases, node 0 answers reads alone */
   assert_int_equal(sc_read(s, 0, BRIEFLY_MS), 2);
   assert_int_equal(sc_call(s, 0, SC_INCREMENT, BRIEFLY_MS), SC_NO_ANSWER);
   assert_int_equal(sc_read(s, 0, BRIEFLY_MS), SC_NO_ANSWER);

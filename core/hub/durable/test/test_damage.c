@@ -99,7 +99,7 @@ static void run(uint64_t seed) {
   s->always = seed & 4;
   if (seed & 8) s->piece_bytes = 4;
   if (seed & 2) hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
-  s->releases_behind = !(seed & 2) && seed % 3 == 0; /* the old mode */
+  s->releases_behind = seed % 3 == 0;
   populate(s, NODES);
   d = (damage){.te = &s->te, .one_in = 5 + te_below(&s->te, 60)};
   s->hooks.ctx = &d;

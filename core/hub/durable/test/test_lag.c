@@ -103,7 +103,7 @@ static void a_node_that_has_recovered_is_used_again(void **state) {
 static void a_start_that_outlasts_slow_disks_keeps_its_writes(void **state) {
   (void)state;
   for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
-    sc *s = sc_new(3, has_quorum ? SC_TWO_OF_THREE : SC_OLD_MODE, SC_ALWAYS);
+    sc *s = sc_new(3, has_quorum ? SC_TWO_OF_THREE : SC_DEFAULT, SC_ALWAYS);
     ph_op_options usual = hs_options;
     hs_op op;
     sc_found(s);
@@ -119,7 +119,7 @@ static void a_start_that_outlasts_slow_disks_keeps_its_writes(void **state) {
       ph__cluster_unstored(s->w->n[i].hub);
     }
     hs_op_wait(s->w, &op, SC_PATIENCE_MS);
-    assert_int_equal(op.err[0], has_quorum ? 0 : PH_ENODETIMEOUT);
+    assert_int_equal(op.err[0], 0);
     hs_op_end(&op);
     hs_ms(s->w, SC_SILENCE_MS);
     assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 1);
@@ -146,7 +146,7 @@ static void drain(sc *s, int node) {
 static void a_drain_moves_all_replicas_if_two_nodes_are_left(void **state) {
   (void)state;
   for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
-    sc *s = begin(has_quorum ? SC_TWO_OF_THREE : SC_OLD_MODE);
+    sc *s = begin(has_quorum ? SC_TWO_OF_THREE : SC_DEFAULT);
     s->w->n[1].disk.least_ms = SLOW_DISK_MS;
     s->w->n[2].disk.least_ms = 100;
     drain(s, 1);

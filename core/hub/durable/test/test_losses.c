@@ -112,8 +112,8 @@ static void a_pair_that_was_never_met_dies_when_its_names_return(void **state) {
   sc_free(s);
 }
 
-static void forget_unnamed_pair(const char *strategy, sc_storage storage) {
-  sc *s = with_unmet_pair(strategy, storage, false);
+static void forget_unnamed_pair(const char *strategy) {
+  sc *s = with_unmet_pair(strategy, SC_ALWAYS, false);
   sc_crash(s, "01");
   hs_ms(s->w, SC_SILENCE_MS);
   sc_forget(s, 3, "012");
@@ -132,12 +132,8 @@ static void forget_unnamed_pair(const char *strategy, sc_storage storage) {
 
 static void voters_whose_names_are_unknown_can_be_forgotten(void **state) {
   (void)state;
-  forget_unnamed_pair(SC_ANY_SIDE, SC_ALWAYS);
-}
-
-static void a_pair_whose_names_are_unknown_can_be_forgotten_without_a_roster(void **state) {
-  (void)state;
-  forget_unnamed_pair(SC_OLD_MODE, SC_ALWAYS);
+  forget_unnamed_pair(SC_ANY_SIDE);
+  forget_unnamed_pair(SC_DEFAULT);
 }
 
 static void a_placeholder_takes_the_name_that_a_member_sends_later(void **state) {
@@ -253,7 +249,6 @@ int main(void) {
       cmocka_unit_test(a_pair_that_was_never_met_is_awaited_by_name),
       cmocka_unit_test(a_pair_that_was_never_met_dies_when_its_names_return),
       cmocka_unit_test(voters_whose_names_are_unknown_can_be_forgotten),
-      cmocka_unit_test(a_pair_whose_names_are_unknown_can_be_forgotten_without_a_roster),
       cmocka_unit_test(a_placeholder_takes_the_name_that_a_member_sends_later),
       cmocka_unit_test(an_owner_is_fenced_by_a_later_pair_that_is_lost),
       cmocka_unit_test(lazy_disks_are_awaited_together_and_their_loss_is_reported),

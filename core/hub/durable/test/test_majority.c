@@ -244,6 +244,134 @@ static void forgetting_a_node_during_a_partition_brings_no_stopped_child_back(vo
   }
 }
 
+static void meet_again(sc *s) {
+  sc_heal(s);
+  sc_await_view(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+}
+
+static void a_stop_reports_no_copy_that_is_only_old(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
+  for (int node = 0; node < 2; node++) {
+    const char *name = node ? "1" : "0";
+    sc_start(s, 2);
+    sc_count_to(s, 2, 0, 1);
+    sc_crash(s, name);
+    sc_await_view(s, node ? "02" : "12");
+    hs_stop_all(s->w, 2, s->id, 1);
+    sc_restart(s, name);
+    meet_again(s);
+    assert_int_equal(s->w->runs[s->id], 0);
+  }
+  assert_int_equal(s->conflicts + s->errors, 0);
+  sc_free(s);
+}
+
+/* A pair that has answered a later claim is not needed again. */
+static void crashes_one_at_a_time_report_no_loss(void **state) {
+  (void)state;
+  sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
+  sc_found(s);
+  sc_start(s, 0);
+  for (int node = 0; node < 2; node++) {
+    sc_count_to(s, 3, node, node + 1);
+    hs_crash(s->w, node);
+    hs_ms(s->w, 20);
+  }
+  assert_int_equal(sc_read(s, 3, SC_PATIENCE_MS), 2);
+  assert_int_equal(s->replicas_lost + s->errors, 0);
+  sc_free(s);
+}
+
+/* Of node 0. A write that is under way would otherwise survive the crash by chance. */
+static void crash_without_last_write(sc *s, const char *nodes) {
+  hs_disk *disk = &s->w->n[0].disk;
+  disk->fails = PH_ESTORAGE;
+  sc_crash(s, nodes);
+  disk->fails = 0;
+  disk->least_ms = 0;
+}
+
+/* A change reaches the disk of only one node of the pair. That node is down while the child
+ * continues from the other node's copy. */
+static void an_unacknowledged_write_is_dropped_without_a_report(void **state) {
+  (void)state;
+  for (int writer = 0; writer < 2; writer++) {
+    sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
+    sc_found(s);
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 1);
+    if (writer == 0) sc_blackhole(s, "0|12");
+    if (writer == 1) s->w->n[0].disk.least_ms = 1000;
+    assert_int_equal(sc_call(s, 0, SC_INCREMENT, 50), SC_NO_ANSWER);
+    crash_without_last_write(s, writer ? "10" : "0");
+    if (writer == 1) sc_restart(s, "0");
+    sc_await_view(s, writer ? "02" : "12");
+    sc_count_to(s, 2, 1, 5);
+    sc_heal(s);
+    sc_restart(s, writer ? "1" : "0");
+    meet_again(s);
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 5);
+    assert_int_equal(s->conflicts + s->errors, 0);
+    sc_free(s);
+  }
+}
+
+static bool is_being_deleted(hs *w, void *id) {
+  const ph_row *r = hs_row(w, 0, *(int *)id);
+  return r && r->child && r->child->state == PH_CH_COMMITTING;
+}
+
+static void a_start_that_the_other_side_may_have_deleted_is_not_acknowledged(void **state) {
+  (void)state;
+  hs_op start;
+  sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
+  sc_found(s);
+  s->w->n[0].refuses = HS_KIND('o');
+  assert_int_equal(hs_start(s->w, 2, &start, s->id, 1, "ok", "permanent"), 0);
+  assert_true(hs_until(s->w, is_being_deleted, &s->id, SC_PATIENCE_MS));
+  sc_blackhole(s, "01|2");
+  hs_op_wait(s->w, &start, SC_PATIENCE_MS);
+  assert_int_equal(start.started, 0);
+  hs_op_end(&start);
+  sc_free(s);
+}
+
+static bool has_entered_the_cluster(hs *w, void *arg) {
+  (void)arg;
+  return w->n[2].hub->durable.cluster.id != 0;
+}
+
+static bool knows_the_child(hs *w, void *arg) {
+  const sc *s = arg;
+  return ph_hub_find(w->n[2].hub, s->name, strlen(s->name)) != NULL;
+}
+
+/* Node 2 has restarted, and is cut off before it has copied the tables of the cluster. */
+static void a_node_that_is_cut_off_while_it_joins_commits_nothing(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
+  sc_found(s);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, SAVED);
+  sc_crash(s, "2");
+  sc_await_view(s, "01");
+  ph_memnet_delay(s->w->net, 1, 2, 5000, 5000);
+  sc_restart(s, "2");
+  assert_true(hs_until(s->w, has_entered_the_cluster, NULL, SC_PATIENCE_MS));
+  hs_cut(s->w, 0, 2, true); /* it copies the tables from node 0, and the registry from node 1 */
+  assert_true(hs_until(s->w, knows_the_child, s, SC_PATIENCE_MS));
+  assert_int_equal(s->w->n[2].hub->durable.roster.number, 0);
+  sc_partition(s, "01|2");
+  sc_await_view(s, "2");
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SC_NO_ANSWER);
+  meet_again(s);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+  assert_int_equal(s->conflicts, 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_minority_commits_nothing),
@@ -257,6 +385,11 @@ int main(void) {
       cmocka_unit_test(a_stop_by_a_minority_that_has_missed_the_first_save_is_reported),
       cmocka_unit_test(a_stop_that_commits_its_tombstone_reports_nothing),
       cmocka_unit_test(forgetting_a_node_during_a_partition_brings_no_stopped_child_back),
+      cmocka_unit_test(a_stop_reports_no_copy_that_is_only_old),
+      cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
+      cmocka_unit_test(an_unacknowledged_write_is_dropped_without_a_report),
+      cmocka_unit_test(a_start_that_the_other_side_may_have_deleted_is_not_acknowledged),
+      cmocka_unit_test(a_node_that_is_cut_off_while_it_joins_commits_nothing),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

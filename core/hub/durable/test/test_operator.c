@@ -46,8 +46,7 @@ static void assert_nothing_is_lost(sc *s, int node) {
 
 static void disks_are_replaced_as_fast_as_readiness_allows(void **state) {
   (void)state;
-  static const char *const strategies[] = {SC_TWO_OF_THREE, MAJORITY_OF_THREE, SC_DEFAULT,
-                                           SC_OLD_MODE};
+  static const char *const strategies[] = {SC_TWO_OF_THREE, MAJORITY_OF_THREE, SC_DEFAULT};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     sc *s = with_a_count(3, strategies[i]);
     hs_start_all(s->w, 0, FIRST_OTHER, OTHERS, "ok");
@@ -80,9 +79,9 @@ static void a_ready_node_counts_single_copies_and_stays_ready(void **state) {
 
 static void a_failing_disk_is_counted_and_delays_no_readiness(void **state) {
   (void)state;
-  sc *s = with_a_count(2, SC_OLD_MODE);
+  sc *s = with_a_count(2, SC_DEFAULT);
   s->w->n[0].disk.fails = PH_EDISKFULL;
-  sc_count_to(s, 0, 5, 6);
+  assert_int_equal(sc_call(s, 0, SC_INCREMENT, SC_SILENCE_MS), SC_NO_ANSWER);
   sc_crash(s, "1");
   sc_restart(s, "1");
   await_ready(s, "01");
@@ -92,7 +91,7 @@ static void a_failing_disk_is_counted_and_delays_no_readiness(void **state) {
 
 static void a_slow_disk_is_reported_until_it_is_fast_again(void **state) {
   (void)state;
-  sc *s = with_a_count(2, SC_OLD_MODE);
+  sc *s = with_a_count(2, SC_DEFAULT);
   uint64_t count = 5;
   s->w->n[0].disk.ms = 2000;
   for (; !ph_hub_slow_write(hub_of(s, 0)) && count < 50; count++)
@@ -107,7 +106,7 @@ static void a_slow_disk_is_reported_until_it_is_fast_again(void **state) {
 
 static void nodes_that_start_in_sequence_are_ready_while_they_wait(void **state) {
   (void)state;
-  sc *s = with_a_count(3, SC_OLD_MODE);
+  sc *s = with_a_count(3, SC_DEFAULT);
   sc_crash(s, "012");
   sc_restart(s, "2");
   await_ready(s, "2");
@@ -162,7 +161,7 @@ static void an_old_forget_does_not_hit_the_replacement(void **state) {
 
 static void a_delayed_forget_does_not_hit_the_replacement(void **state) {
   (void)state;
-  sc *s = with_a_count(3, SC_OLD_MODE);
+  sc *s = with_a_count(3, SC_DEFAULT);
   sc_crash(s, "1");
   hs_ms(s->w, 1000);
   ph_memnet_delay(s->w->net, 2, 0, 1000000, 1000000);
@@ -274,7 +273,7 @@ static void assert_only_the_clone_has_ended(sc *s) {
 
 static void a_copy_of_a_running_members_storage_is_marked(void **state) {
   (void)state;
-  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_DEFAULT, SC_OLD_MODE};
+  static const char *const strategies[] = {SC_TWO_OF_THREE, SC_DEFAULT};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     sc *s = with_a_clone(strategies[i]);
     uint32_t starts = s->w->starts[s->id];
@@ -288,7 +287,7 @@ static void a_copy_of_a_running_members_storage_is_marked(void **state) {
 static void a_torn_copy_leaves_the_original_its_id(void **state) {
   (void)state;
   for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
-    sc *s = with_a_clone(has_quorum ? SC_TWO_OF_THREE : SC_OLD_MODE);
+    sc *s = with_a_clone(has_quorum ? SC_TWO_OF_THREE : SC_DEFAULT);
     const ph_peers *original = &hub_of(s, 0)->durable.peers;
     uint64_t id = original->self->status.id;
     s->w->n[3].disk.store.is_incomplete = true;

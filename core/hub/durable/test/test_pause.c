@@ -17,14 +17,14 @@ static sc *with_stalled_owner(const char *strategy) {
   return s;
 }
 
-static void a_stalled_member_is_needed_only_without_a_roster(void **state) {
+static void a_stalled_member_is_not_needed(void **state) {
   (void)state;
-  for (int has_roster = 0; has_roster < 2; has_roster++) {
-    sc *s = with_stalled_owner(has_roster ? SC_TWO_OF_THREE : SC_OLD_MODE);
+  for (int kind = 0; kind < SC_KINDS; kind++) {
+    sc *s = with_stalled_owner(sc_kinds[kind]);
     ph_pause_status status = ph_hub_pause_status(s->w->n[1].hub);
     uint64_t stalled = ph_hub_pause_status(s->w->n[0].hub).id;
     assert_true(status.is_ready && status.is_current);
-    assert_int_equal(status.members - status.needed, has_roster ? stalled : 0);
+    assert_int_equal(status.members - status.needed, stalled);
     sc_free(s);
   }
 }
@@ -47,7 +47,7 @@ static void a_pause_is_void_once_a_stalled_member_has_written(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_stalled_member_is_needed_only_without_a_roster),
+      cmocka_unit_test(a_stalled_member_is_not_needed),
       cmocka_unit_test(a_pause_is_void_once_a_stalled_member_has_written),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

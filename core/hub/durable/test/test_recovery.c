@@ -6,7 +6,8 @@ static void count_cast(void *ctx, hs_kid *k, ph_msg *m) {
   k->heard += m->cls == PH_C_CAST;
 }
 
-static hs *form(hs *s, int nodes, const char *quorum, bool disks) {
+static hs *cluster(uint64_t seed, int nodes, const char *quorum, bool disks) {
+  hs *s = hs_new(seed);
   s->durable = true;
   s->disks = s->always = disks;
   s->hb_timeout = 2000;
@@ -15,17 +16,6 @@ static hs *form(hs *s, int nodes, const char *quorum, bool disks) {
   hs_form(s, nodes);
   hs_ms(s, 3000);
   return s;
-}
-
-static hs *cluster(uint64_t seed, int nodes, const char *quorum, bool disks) {
-  return form(hs_new(seed), nodes, quorum, disks);
-}
-
-/* Its nodes pose as 0.9.0, and so have no roster. */
-static hs *old_cluster(uint64_t seed, int nodes) {
-  hs *s = hs_new(seed);
-  s->releases_behind = 1;
-  return form(s, nodes, NULL, false);
 }
 
 static bool knows_cluster(hs *s, void *arg) {
@@ -107,31 +97,16 @@ static void move_often(hs *s, int a, int b, bool changes) {
   }
 }
 
-static void a_fork_older_than_the_lineage_is_reported(void **state) {
+static void a_child_that_moves_often_drops_no_state(void **state) {
   (void)state;
-  hs *s = old_cluster(5, 3);
-  hs_start_all(s, 0, 0, 1, "ok");
-  hs_ms(s, 100);
-  for (int node = 0; node < 2; node++) hs_cut(s, node, 2, true);
-  hs_ms(s, 5000);
-  hs_cast(s, 2, 0, 1);
-  move_often(s, 0, 1, true);
-  assert_int_equal(dropped(s), 0);
-  for (int node = 0; node < 2; node++) hs_cut(s, node, 2, false);
-  hs_rest(s, 1);
-  hs_ms(s, 1000);
-  assert_int_equal(dropped(s), 1);
-  hs_free(s);
-}
-
-static void an_idle_child_that_moves_often_is_no_fork(void **state) {
-  (void)state;
-  hs *s = old_cluster(6, 2);
-  hs_start_all(s, 0, 0, 1, "ok");
-  hs_cast(s, 0, 0, 1);
-  move_often(s, 0, 1, false);
-  assert_int_equal(dropped(s), 0);
-  hs_free(s);
+  for (int changes = 0; changes < 2; changes++) {
+    hs *s = cluster(6, 2, NULL, false);
+    hs_start_all(s, 0, 0, 1, "ok");
+    hs_cast(s, 0, 0, 1);
+    move_often(s, 0, 1, changes);
+    assert_int_equal(dropped(s), 0);
+    hs_free(s);
+  }
 }
 
 enum { PAUSED_KIDS = 12 };
@@ -165,7 +140,7 @@ static void a_node_that_is_paused_again_and_again_restarts_its_children_at_once(
 /* A transfer of tables may bring a claim back after it was retired. */
 static void a_leaver_does_not_wait_for_a_retired_claim(void **state) {
   (void)state;
-  hs *s = old_cluster(8, 3);
+  hs *s = cluster(8, 3, NULL, false);
   hs_start_all(s, 0, 0, 1, "ok");
   hs_ms(s, 1000); /* until the replica has its first copy */
   hs_node *n = s->n;
@@ -184,8 +159,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(the_others_go_on_when_the_founder_crashes_at_once),
       cmocka_unit_test(nodes_that_have_each_founded_a_cluster_end_up_in_one),
-      cmocka_unit_test(a_fork_older_than_the_lineage_is_reported),
-      cmocka_unit_test(an_idle_child_that_moves_often_is_no_fork),
+      cmocka_unit_test(a_child_that_moves_often_drops_no_state),
       cmocka_unit_test(a_node_that_is_paused_again_and_again_restarts_its_children_at_once),
       cmocka_unit_test(a_leaver_does_not_wait_for_a_retired_claim),
   };

@@ -284,7 +284,7 @@ static void a_delta_with_the_stub_of_an_unknown_segment_is_refused(void **state)
 static void verification_replaces_a_copy_that_lacks_a_segment(void **state) {
   (void)state;
   for (int i = 0; i < 8; i++) {
-    sc *s = begin(3, i & 4 ? SC_OLD_MODE : SC_TWO_OF_THREE, i & 1);
+    sc *s = begin(3, i & 4 ? SC_DEFAULT : SC_TWO_OF_THREE, i & 1);
     int node = i >> 1 & 1;
     hs_disk_lose_segment(&s->w->n[node].disk, body_of(7));
     verify(s, node);
@@ -316,7 +316,7 @@ static void a_move_does_not_spread_a_damaged_segment(void **state) {
 static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state(void **state) {
   (void)state;
   for (int i = 0; i < 8; i++) {
-    sc *s = begin(3, i & 4 ? SC_OLD_MODE : SC_TWO_OF_THREE, i & 1);
+    sc *s = begin(3, i & 4 ? SC_DEFAULT : SC_TWO_OF_THREE, i & 1);
     for (int node = 0; node < 2; node++) hs_disk_lose_segment(&s->w->n[node].disk, body_of(7));
     if (i & 2) {
       sc_crash(s, "1");
@@ -340,7 +340,7 @@ static void an_older_copy_gives_way_to_one_that_lacks_a_segment(void **state) {
   (void)state;
   for (int i = 0; i < 8; i++) {
     bool returns_before_loss = i & 2;
-    sc *s = begin(4, SC_OLD_MODE, i & 1);
+    sc *s = begin(4, SC_DEFAULT, i & 1);
     sc_crash(s, "1");
     sc_await_view(s, "023");
     increment(s, 0);
@@ -591,7 +591,7 @@ static int find_owner(sc *s, int nodes) {
 static void play_history(int number) {
   int nodes = number & 1 ? 5 : 3, oldest = FIRST, newest = LAST + 1;
   const char *quorum = nodes == 5 ? SC_THREE_OF_FIVE : SC_TWO_OF_THREE;
-  sc *s = begin_large(nodes, number & 4 ? SC_OLD_MODE : quorum, number & 2);
+  sc *s = begin_large(nodes, number & 4 ? SC_DEFAULT : quorum, number & 2);
   for (uint64_t round = 0; round < te_size(3, 8); round++) {
     int node = (int)te_below(&s->w->te, (uint64_t)nodes);
     const char name[] = {(char)('0' + node), 0};
@@ -657,7 +657,7 @@ static void stage(sc *s, uint64_t identity) {
 
 static void a_restore_takes_its_own_staged_bodies_also_after_a_rewrite(void **state) {
   (void)state;
-  sc *s = begin(1, SC_OLD_MODE, false);
+  sc *s = begin(1, SC_DEFAULT, false);
   const ph_copy *c = copy_at(s, 0);
   ph_key id = {s->name, strlen(s->name)}, spec = {c->spec->blob, c->spec->blob_len};
   ph_buf file;

@@ -1,4 +1,4 @@
-/* Sleeping children: their marks, their states on disk, and forks. */
+/* Sleeping children: their marks, and their states on disk. */
 #include "scenario.h"
 
 enum { SLEEP_AFTER_MS = 1000 };
@@ -79,7 +79,7 @@ static void a_damaged_state_is_taken_from_the_other_replica(void **state) {
   (void)state;
   for (int i = 0; i < 8; i++) {
     int node = i & 1;
-    sc *s = with_a_sleeper(i & 2 ? SC_TWO_OF_THREE : SC_OLD_MODE, SC_ALWAYS);
+    sc *s = with_a_sleeper(i & 2 ? SC_TWO_OF_THREE : SC_DEFAULT, SC_ALWAYS);
     s->w->n[node].disk.store.get = get_damaged;
     if (i & 4) {
       sc_crash(s, node ? "0" : "1");
@@ -103,19 +103,19 @@ static void damage_to_both_replicas_is_reported_as_a_loss(void **state) {
   sc_free(s);
 }
 
-static void a_side_without_a_copy_starts_a_sleeper_only_for_a_message(void **state) {
+static void a_side_without_a_copy_starts_no_sleeper(void **state) {
   (void)state;
   for (int is_called = 0; is_called < 2; is_called++) {
-    sc *s = with_a_sleeper(SC_OLD_MODE, SC_MEMORY);
+    sc *s = with_a_sleeper(SC_DEFAULT, SC_MEMORY);
     sc_partition(s, "01|2");
     hs_ms(s->w, SC_SILENCE_MS);
+    if (is_called) assert_int_equal(sc_call(s, 2, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
     assert_int_equal(s->w->starts[s->id], 1);
-    if (is_called) sc_count_to(s, 2, 0, 1);
     sc_heal(s);
     sc_await_view(s, "012");
     hs_ms(s->w, SC_SILENCE_MS);
-    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 3 + is_called);
-    assert_int_equal(s->replicas_lost, is_called);
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 3);
+    assert_int_equal(s->replicas_lost, 0);
     sc_free(s);
   }
 }
@@ -123,7 +123,7 @@ static void a_side_without_a_copy_starts_a_sleeper_only_for_a_message(void **sta
 /* Node 3 has last seen the child running. Its next holder, node 2, has seen it fall asleep. */
 static void a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas(void **state) {
   (void)state;
-  sc *s = sc_new(4, SC_OLD_MODE, SC_MEMORY);
+  sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
   sc_found(s);
   s->w->sleep_after = SLEEP_AFTER_MS;
   sc_start(s, 0);
@@ -132,7 +132,8 @@ static void a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas(v
   hs_ms(s->w, SLEEP_AFTER_MS * 3 / 2);
   assert_int_equal(s->w->runs[s->id], 0);
   sc_crash(s, "01");
-  sc_await_view(s, "23");
+  sc_await_view(s, "234");
+  sc_forget(s, 2, "01");
   hs_ms(s->w, SC_SILENCE_MS);
   assert_int_equal(s->w->runs[s->id], 0);
   sc_count_to(s, 3, 0, 1);
@@ -150,52 +151,18 @@ static void a_sleeper_waits_while_no_replica_is_readable(void **state) {
   sc_free(s);
 }
 
-/* The counter merges by adding. */
-static void a_fork_wakes_a_sleeper(void **state) {
-  (void)state;
-  sc *s = with_a_sleeper(SC_OLD_MODE, SC_ALWAYS);
-  sc_partition(s, "02|1");
-  sc_await_view(s, "1");
-  sc_count_to(s, 0, 3, 10);
-  sc_count_to(s, 1, 3, 4);
-  hs_ms(s->w, 2 * SLEEP_AFTER_MS);
-  unsigned starts = s->w->starts[s->id];
-  sc_heal(s);
-  sc_await_view(s, "012");
-  hs_ms(s->w, SC_SILENCE_MS);
-  assert_int_equal(s->w->starts[s->id], starts + 1);
-  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 10 + 4);
-  sc_free(s);
-}
-
-static void a_sleeper_does_not_fork_in_a_partition(void **state) {
-  (void)state;
-  sc *s = with_a_sleeper(SC_OLD_MODE, SC_MEMORY);
-  sc_partition(s, "02|1");
-  sc_await_view(s, "1");
-  sc_count_to(s, 1, 3, 4);
-  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 3);
-  hs_ms(s->w, 2 * SLEEP_AFTER_MS);
-  sc_heal(s);
-  sc_await_view(s, "012");
-  hs_ms(s->w, SC_SILENCE_MS);
-  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 4);
-  assert_int_equal(s->conflicts, 0);
-  sc_free(s);
-}
-
 /* Node 0 writes the mark before it notices that its replica is unreachable. */
-static void a_child_that_falls_asleep_in_a_partition_does_not_fork(void **state) {
+static void a_mark_from_behind_a_partition_costs_no_write(void **state) {
   (void)state;
-  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
+  sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_found(s);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
   s->w->sleep_after = 1000;
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 3);
-  sc_blackhole(s, "02|1");
-  sc_await_view(s, "1");
-  sc_await_view(s, "02");
+  sc_blackhole(s, "0|12");
+  sc_await_view(s, "0");
+  sc_await_view(s, "12");
   sc_count_to(s, 1, 3, 4);
   hs_ms(s->w, 3000);
   sc_heal(s);
@@ -293,7 +260,7 @@ static void a_missing_record_is_taken_from_the_other_replica(void **state) {
   (void)state;
   for (int i = 0; i < 8; i++) {
     int node = i & 1;
-    sc *s = with_a_bulk(3, i & 2 ? SC_TWO_OF_THREE : SC_OLD_MODE);
+    sc *s = with_a_bulk(3, i & 2 ? SC_TWO_OF_THREE : SC_DEFAULT);
     if (i & 4) sc_crash(s, "012");
     hs_disk_lose(&s->w->n[node].disk, "\xc4\x02k\x01");
     if (i & 4) sc_restart(s, "012");
@@ -309,7 +276,7 @@ static void a_missing_record_is_taken_from_the_other_replica(void **state) {
 
 static void a_child_whose_only_copy_lacks_a_record_does_not_start(void **state) {
   (void)state;
-  sc *s = with_a_bulk(1, SC_OLD_MODE);
+  sc *s = with_a_bulk(1, SC_DEFAULT);
   hs_disk_lose(&s->w->n[0].disk, "\xc4\x02k\x01");
   for (int i = 0; i < 3; i++) {
     assert_true(sc_call(s, 0, SC_READ, SC_SILENCE_MS) < 0);
@@ -335,12 +302,10 @@ int main(void) {
       cmocka_unit_test(an_unreadable_state_is_taken_from_the_other_replica),
       cmocka_unit_test(a_damaged_state_is_taken_from_the_other_replica),
       cmocka_unit_test(damage_to_both_replicas_is_reported_as_a_loss),
-      cmocka_unit_test(a_side_without_a_copy_starts_a_sleeper_only_for_a_message),
+      cmocka_unit_test(a_side_without_a_copy_starts_no_sleeper),
       cmocka_unit_test(a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas),
       cmocka_unit_test(a_sleeper_waits_while_no_replica_is_readable),
-      cmocka_unit_test(a_fork_wakes_a_sleeper),
-      cmocka_unit_test(a_sleeper_does_not_fork_in_a_partition),
-      cmocka_unit_test(a_child_that_falls_asleep_in_a_partition_does_not_fork),
+      cmocka_unit_test(a_mark_from_behind_a_partition_costs_no_write),
       cmocka_unit_test(keys_and_rows_leave_memory_and_are_not_read_at_a_start),
       cmocka_unit_test(evicted_records_survive_a_rewrite_and_end_with_their_child),
       cmocka_unit_test(a_missing_record_is_taken_from_the_other_replica),

@@ -1,11 +1,9 @@
 /* Where the registry meets the register: a state ends with its own start, and only then. */
 #include "scenario.h"
 
-static const char *const STRATEGIES[] = {SC_TWO_OF_THREE, SC_OLD_MODE};
-
 static void with_each_strategy(void (*scenario)(sc *s)) {
-  for (size_t i = 0; i < sizeof STRATEGIES / sizeof *STRATEGIES; i++) {
-    sc *s = sc_new(3, STRATEGIES[i], SC_ALWAYS);
+  for (int kind = 0; kind < SC_KINDS; kind++) {
+    sc *s = sc_new(3, sc_kinds[kind], SC_ALWAYS);
     scenario(s);
     sc_free(s);
   }
@@ -149,18 +147,18 @@ SCENARIO(a_rollback_spares_the_state_of_a_later_start) {
   assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 2);
 }
 
-/* Each side of a partition has started the child. The start that is rolled back loses the merge. */
+/* Each side of a partition has started the child. That of the minority is rolled back. */
 static void a_rollback_spares_the_start_from_another_side(void **state) {
   (void)state;
   bool done;
-  sc *s = sc_new(3, SC_OLD_MODE, SC_MEMORY);
+  sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_partition(s, "01|2");
   sc_await_view(s, "01");
   sc_await_view(s, "2");
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
   ph_op *op = start_in_vain(s, &done);
-  assert_int_equal(s->w->runs[s->id], 2);
+  assert_non_null(hs_row(s->w, 2, s->id)->live);
   sc_heal(s);
   sc_await_view(s, "012");
   await_rollback(s, op, &done);
@@ -337,7 +335,7 @@ static void stop_with_a_full_pair(const char *strategy, const char *crashing) {
 
 static void a_stop_lasts_although_no_disk_has_its_tombstone(void **state) {
   (void)state;
-  const char *const strategies[] = {SC_THREE_OF_FIVE, SC_DEFAULT, SC_OLD_MODE};
+  const char *const strategies[] = {SC_THREE_OF_FIVE, SC_DEFAULT};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     stop_with_a_full_pair(strategies[i], "01234");
     stop_with_a_full_pair(strategies[i], "01");

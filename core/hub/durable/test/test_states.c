@@ -100,11 +100,15 @@ static bool c0_runs(hs *s, void *arg) {
   return s->live[0][0] || s->live[1][0] || s->live[2][0];
 }
 
-/* It has gone on behind a cut. When the sides meet, only the state of that instance is left. */
+static bool has_begun_with_told_state(hs *s, void *arg) {
+  return c0_runs(s, arg) && first_state == clients[0].told;
+}
+
+/* It has gone on behind a cut. When the sides meet, only the state of that instance is left. An
+ * instance that begins before its node has heard of the later claim is fenced. */
 static void a_child_that_backs_off_begins_with_a_later_state(void **state) {
   (void)state;
   hs *s = hs_new(94);
-  s->releases_behind = 1; /* only the old mode has forks */
   populate(s, 3);
   assert_true(hs_until(s, all_idle, NULL, 1000));
   int home = hs_home(s, "c0", 2, 0), a = (home + 1) % 3, b = (home + 2) % 3;
@@ -128,9 +132,8 @@ static void a_child_that_backs_off_begins_with_a_later_state(void **state) {
   hs_ms(s, 5000);
   hs_cut(s, home, keeps, false);
   s->hooks.kid = note_first_state;
-  assert_true(hs_until(s, c0_runs, NULL, 20000));
+  assert_true(hs_until(s, has_begun_with_told_state, NULL, 20000));
   assert_true(s->live[home][0]);
-  assert_int_equal(first_state, clients[0].told);
   hs_free(s);
 }
 

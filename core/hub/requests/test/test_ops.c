@@ -306,44 +306,40 @@ static void a_withdrawn_start_leaves_the_acknowledged_one(void **state) {
 /* Only the crashed node could confirm the start that wins, so both starts stay. */
 static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
   (void)state;
-  for (int is_durable = 0; is_durable < 2; is_durable++) {
-    hs *s = hs_new(8);
-    int winner = is_durable ? 0 : 2, loser = 2 - winner;
-    s->durable = is_durable;
-    s->releases_behind = (uint8_t)is_durable; /* with a roster, one durable start ends at once */
-    for (int i = 0; i < 3; i++) hs_add_alone(s);
-    hs_join(s, 1, winner);
-    hs_ms(s, 1000);
-    hs_start_all(s, winner, 0, 1, "ok");
-    hs_start_all(s, loser, 0, 1, "slow");
-    hs_crash(s, winner);
-    hs_join(s, 1, loser);
-    hs_ms(s, 30000);
-    hs_rest(s, 1);
-    int holder = s->live[1][0] ? 1 : loser;
-    uint32_t starts = s->starts[0];
-    assert_non_null(hs_row(s, holder, 0)->live->next);
-    assert_int_equal(ph_hub_restart(s->n[holder].hub, "c0", 2), 0);
-    hs_ms(s, 1000);
-    hs_rest(s, 1);
-    assert_int_equal(s->starts[0], starts + 1);
+  hs *s = hs_new(8);
+  int winner = 2, loser = 0;
+  for (int i = 0; i < 3; i++) hs_add_alone(s);
+  hs_join(s, 1, winner);
+  hs_ms(s, 1000);
+  hs_start_all(s, winner, 0, 1, "ok");
+  hs_start_all(s, loser, 0, 1, "slow");
+  hs_crash(s, winner);
+  hs_join(s, 1, loser);
+  hs_ms(s, 30000);
+  hs_rest(s, 1);
+  int holder = s->live[1][0] ? 1 : loser;
+  uint32_t starts = s->starts[0];
+  assert_non_null(hs_row(s, holder, 0)->live->next);
+  assert_int_equal(ph_hub_restart(s->n[holder].hub, "c0", 2), 0);
+  hs_ms(s, 1000);
+  hs_rest(s, 1);
+  assert_int_equal(s->starts[0], starts + 1);
 
-    ph_hub *h = s->n[holder].hub;
-    const ph_row *r = hs_row(s, holder, 0);
-    const char *why;
-    ph_op *op = ph_op_new(h, PH_OP_START, 1);
-    assert_int_equal(ph_op_add(op, "c0", 2, ph_spec_ref(r->live->spec), NULL), 0);
-    assert_ptr_not_equal(r->live->next->spec, r->live->spec);
-    assert_int_equal(ph_hub_restart_as(op, &why), 0);
-    assert_ptr_equal(r->live->next->spec, r->live->spec);
+  ph_hub *h = s->n[holder].hub;
+  const ph_row *r = hs_row(s, holder, 0);
+  const char *why;
+  ph_op *op = ph_op_new(h, PH_OP_START, 1);
+  assert_int_equal(ph_op_add(op, "c0", 2, ph_spec_ref(r->live->spec), NULL), 0);
+  assert_ptr_not_equal(r->live->next->spec, r->live->spec);
+  assert_int_equal(ph_hub_restart_as(op, &why), 0);
+  assert_ptr_equal(r->live->next->spec, r->live->spec);
 
-    ph_spec *spec = hs_spec(s, h, "slow", "permanent");
-    assert_int_equal(ph__change_spec(h, hs_row(s, holder, 0), spec), 0);
-    assert_ptr_equal(hs_row(s, holder, 0)->live->spec, spec);
-    assert_ptr_equal(hs_row(s, holder, 0)->live->next->spec, spec);
-    ph_spec_unref(&h->specs, spec);
-    hs_free(s);
-  }
+  ph_spec *spec = hs_spec(s, h, "slow", "permanent");
+  assert_int_equal(ph__change_spec(h, hs_row(s, holder, 0), spec), 0);
+  assert_ptr_equal(hs_row(s, holder, 0)->live->spec, spec);
+  assert_ptr_equal(hs_row(s, holder, 0)->live->next->spec, spec);
+  ph_spec_unref(&h->specs, spec);
+  hs_free(s);
 }
 
 /* nobody wants the answer: it goes on, and frees itself */

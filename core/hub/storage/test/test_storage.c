@@ -5,19 +5,13 @@
 
 enum { KIDS = 40 };
 
-/* is_old: the nodes pose as 0.9.0, and so need no majority. */
-static hs *world_of(uint64_t seed, int nodes, bool is_old) {
+static hs *world(uint64_t seed, int nodes) {
   hs *s = hs_new(seed);
-  s->releases_behind = is_old;
   s->durable = s->disks = s->always = true;
   hs_form(s, nodes);
   hs_start_all(s, 0, 0, KIDS, "ok");
   hs_ms(s, 1000);
   return s;
-}
-
-static hs *world(uint64_t seed, int nodes) {
-  return world_of(seed, nodes, false);
 }
 
 static void power_cut(hs *s) {
@@ -127,9 +121,10 @@ static void nobody_waits_for_nodes_that_the_others_have_gone_on_without(void **s
 
 static void only_children_whose_two_nodes_are_lost_wait_for_them(void **state) {
   (void)state;
-  hs *s = world_of(3, 3, true);
+  hs *s = world(3, 5);
   int elsewhere = 0;
-  for (int id = 0; id < KIDS; id++) elsewhere += !hs_row(s, 0, id)->reg->copies;
+  for (int id = 0; id < KIDS; id++)
+    elsewhere += hs_row(s, 1, id)->reg->copies && hs_row(s, 2, id)->reg->copies;
   assert_in_range(elsewhere, 1, KIDS - 1);
   hs_crash(s, 1);
   hs_crash(s, 2);
@@ -144,65 +139,59 @@ static void only_children_whose_two_nodes_are_lost_wait_for_them(void **state) {
 
 static void a_hub_without_children_hears_of_full_disks_and_waits_with_the_others(void **state) {
   (void)state;
-  for (int is_old = 0; is_old < 2; is_old++) {
-    hs *s = world_of(4, 2, is_old);
-    s->durable = is_old; /* a claim waits until most disks have room */
-    hs_op o;
-    int front = hs_observer(s);
-    hs_rest(s, KIDS);
-    s->n[0].disk.fails = s->n[1].disk.fails = PH_EDISKFULL;
-    assert_int_equal(hs_start(s, front, &o, KIDS, 1, "ok", "permanent"), 0);
-    hs_op_wait(s, &o, 10000);
-    assert_int_equal(o.err[0], PH_EDISKFULL);
-    hs_op_end(&o);
-    s->n[1].disk.fails = 0;
-    hs_start_all(s, front, KIDS + 1, 1, "ok");
-    s->n[0].disk.fails = 0;
-    hs_rest(s, KIDS + 1);
-    hs_ms(s, 1000);
-    hs_crash(s, 0);
-    hs_crash(s, 1);
-    comes_back(s, 0, front);
-    assert_int_equal(waiting_for_state(s, front), KIDS);
-    comes_back(s, 1, 0);
-    hs_rest(s, KIDS + 1);
-    hs_free(s);
-  }
+  hs *s = world(4, 2);
+  s->durable = false; /* a claim waits until most disks have room */
+  hs_op o;
+  int front = hs_observer(s);
+  hs_rest(s, KIDS);
+  s->n[0].disk.fails = s->n[1].disk.fails = PH_EDISKFULL;
+  assert_int_equal(hs_start(s, front, &o, KIDS, 1, "ok", "permanent"), 0);
+  hs_op_wait(s, &o, 10000);
+  assert_int_equal(o.err[0], PH_EDISKFULL);
+  hs_op_end(&o);
+  s->n[1].disk.fails = 0;
+  hs_start_all(s, front, KIDS + 1, 1, "ok");
+  s->n[0].disk.fails = 0;
+  hs_rest(s, KIDS + 1);
+  hs_ms(s, 1000);
+  hs_crash(s, 0);
+  hs_crash(s, 1);
+  comes_back(s, 0, front);
+  assert_int_equal(waiting_for_state(s, front), KIDS);
+  comes_back(s, 1, 0);
+  hs_rest(s, KIDS + 1);
+  hs_free(s);
 }
 
 static void a_disk_that_hangs_counts_as_one_that_fails(void **state) {
   (void)state;
-  for (int is_old = 0; is_old < 2; is_old++) {
-    hs *s = world_of(7, is_old ? 2 : 3, is_old);
-    s->n[1].disk.ms = 1000000000;
-    hs_add(s);
-    hs_ms(s, 11000);
-    assert_int_equal(ph__disk(s->n[1].hub), PH_ESTORAGE);
-    hs_rest(s, KIDS);
-    hs_start_all(s, 1, KIDS, KIDS, "ok");
-    hs_ms(s, 100);
-    PH_EACH(const ph_writer, w, &s->n[0].hub->durable.writers.all, all)
-      assert_true(ph__handle_is_committed(w->handle));
-    hs_free(s);
-  }
+  hs *s = world(7, 3);
+  s->n[1].disk.ms = 1000000000;
+  hs_add(s);
+  hs_ms(s, 11000);
+  assert_int_equal(ph__disk(s->n[1].hub), PH_ESTORAGE);
+  hs_rest(s, KIDS);
+  hs_start_all(s, 1, KIDS, KIDS, "ok");
+  hs_ms(s, 100);
+  PH_EACH(const ph_writer, w, &s->n[0].hub->durable.writers.all, all)
+    assert_true(ph__handle_is_committed(w->handle));
+  hs_free(s);
 }
 
 static void a_start_that_no_disk_has_yet_fails_with_its_hub(void **state) {
   (void)state;
-  for (int is_old = 0; is_old < 2; is_old++) {
-    hs *s = world_of(8, 1, is_old);
-    s->durable = is_old; /* with a roster, a durable child runs only once its claim is stored */
-    hs_op o;
-    s->n[0].disk.ms = 1000000000;
-    assert_int_equal(hs_start(s, 0, &o, KIDS, 1, "ok", "permanent"), 0);
-    hs_ms(s, 100);
-    assert_int_equal(s->running, KIDS + 1);
-    hs_hub_free(s, 0);
-    assert_int_equal(o.started, 0);
-    assert_true(o.done);
-    hs_op_end(&o);
-    hs_free(s);
-  }
+  hs *s = world(8, 1);
+  s->durable = false; /* a durable child runs only once its claim is stored */
+  hs_op o;
+  s->n[0].disk.ms = 1000000000;
+  assert_int_equal(hs_start(s, 0, &o, KIDS, 1, "ok", "permanent"), 0);
+  hs_ms(s, 100);
+  assert_int_equal(s->running, KIDS + 1);
+  hs_hub_free(s, 0);
+  assert_int_equal(o.started, 0);
+  assert_true(o.done);
+  hs_op_end(&o);
+  hs_free(s);
 }
 
 /* The write that is under way does not reach the disk. */

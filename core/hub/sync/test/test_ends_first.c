@@ -28,21 +28,21 @@ static bool drop_frames(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, 
   return false;
 }
 
-/* Only in the old mode can a minority stop and start a durable child. */
-static sc *begin(bool is_durable) {
-  sc *s = sc_new(3, is_durable ? SC_OLD_MODE : SC_DEFAULT, SC_MEMORY);
+/* The children are plain, since a minority can neither stop nor start a durable one. */
+static sc *begin(void) {
+  sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_crash(s, "2"); /* a younger hub has higher numbers */
   sc_restart(s, "2");
   sc_await_view(s, "012");
-  s->w->durable = is_durable;
+  s->w->durable = false;
   s->w->hooks.frame = drop_frames;
   memset(muted, 0, sizeof muted);
   return s;
 }
 
-/* Of two plain starts the higher number wins, and of two durable ones the lower. */
+/* Of two plain starts the higher number wins. */
 static void start_first(sc *s, int from, int n) {
-  hs_start_all(s->w, s->w->durable ? 0 : 2, from, n, "ok");
+  hs_start_all(s->w, 2, from, n, "ok");
   hs_rest(s->w, n);
 }
 
@@ -55,7 +55,7 @@ static void heal(sc *s, const char *nodes) {
 
 static void new_ranges_apply_to_a_row_before_it_gets_another_start(void **state) {
   (void)state;
-  sc *s = begin(false);
+  sc *s = begin();
   start_first(s, 0, MANY);
   sc_partition(s, "01|2");
   sc_await_view(s, "01");
@@ -69,8 +69,9 @@ static void new_ranges_apply_to_a_row_before_it_gets_another_start(void **state)
 
 /* The second start is broadcast while the sides meet, and the partition returns before the ranges
  * are sent. */
-static void start_during_a_short_meeting(bool is_durable) {
-  sc *s = begin(is_durable);
+static void a_start_waits_for_the_ranges_of_its_sender(void **state) {
+  (void)state;
+  sc *s = begin();
   start_first(s, s->id, 1);
   sc_partition(s, "02|1");
   sc_await_view(s, "1");
@@ -88,28 +89,16 @@ static void start_during_a_short_meeting(bool is_durable) {
   hs_op_wait(s->w, &op, SC_PATIENCE_MS);
   assert_int_equal(op.started, 1);
   hs_op_end(&op);
-  if (is_durable) sc_count_to(s, RESTARTER, 0, 3);
   hs_ms(s->w, SC_SILENCE_MS);
   heal(s, "012");
   hs_rest(s->w, 1);
-  if (is_durable) assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 3);
   sc_free(s);
-}
-
-static void a_start_waits_for_the_ranges_of_its_sender(void **state) {
-  (void)state;
-  start_during_a_short_meeting(false);
-}
-
-static void a_durable_start_waits_for_the_ranges_of_its_sender(void **state) {
-  (void)state;
-  start_during_a_short_meeting(true);
 }
 
 /* Only the arbiter meets the node that has stopped the child. It accepts the next start, tells it
  * to the other member of its view, and crashes. That member may have missed further starts. */
 static void start_at_the_only_node_that_knows_the_end(int missed_starts) {
-  sc *s = begin(false);
+  sc *s = begin();
   start_first(s, s->id, 1);
   sc_partition(s, "02|1");
   sc_await_view(s, "1");
@@ -165,7 +154,6 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(new_ranges_apply_to_a_row_before_it_gets_another_start),
       cmocka_unit_test(a_start_waits_for_the_ranges_of_its_sender),
-      cmocka_unit_test(a_durable_start_waits_for_the_ranges_of_its_sender),
       cmocka_unit_test(a_start_is_sent_with_the_ends_of_its_predecessors),
       cmocka_unit_test(a_seal_does_not_make_changes_wait_for_ranges),
   };
