@@ -107,9 +107,16 @@ describe("the set-up for production", function()
       serve(host)
     end
     deposit(4)
+    local serve_two = BLOCKS.serve:gsub(",10%.0%.0%.3:7000", ""):gsub("%-%-cluster%-size 3", "--cluster-size 2")
+    for host = 1, 2 do
+      stop(host)
+      nodes[host] = start(host, "exec " .. serve_two)
+      nodes[host]:expect("^Serving", MS)
+      assert.not_matches("warning", run(host, BLOCKS.await))
+    end
     stop(3)
     run(1, BLOCKS.forget)
-    run(1, BLOCKS.await)
+    assert.matches("warning: hub actors: has only the 2 nodes", run(1, BLOCKS.await))
     deposit(5)
   end)
 

@@ -144,7 +144,7 @@ describe("lowering the number of nodes on each host", function()
   end
 
   for _, from in ipairs { 4, 2 } do
-    it(("loses nothing from %d to %d, as the manual describes it"):format(from, from // 2), function()
+    it(("loses nothing from %d to %d, if the size is lowered in the same round"):format(from, from // 2), function()
       local site <close> = new_site { size = #ZONES * from, zones = ZONES }
       local asked = site.members[1]
       for _, zone in ipairs(ZONES) do

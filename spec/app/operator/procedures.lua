@@ -54,12 +54,25 @@ local function add(site, nodes)
   for _, node in ipairs(old) do restart(site, node) end
 end
 
-local function remove(site, node)
-  if random(2) == 1 then site:run(node, { "drain", node.name }) end
+local function remove_as_planned(site, node)
+  table.remove(site.members, position_of(site.members, node))
+  restart_all(site)
+  take_down(site, node)
+  site:forget(node, pick(site.members))
+  site:await_ready(pick(site.members))
+end
+
+local function remove_after_its_loss(site, node)
   take_down(site, node)
   table.remove(site.members, position_of(site.members, node))
   site:forget(node, pick(site.members))
   roll_out_lower_size(site)
+end
+
+local function remove(site, node)
+  if random(2) == 1 then site:run(node, { "drain", node.name }) end
+  local steps = random(3) == 1 and remove_after_its_loss or remove_as_planned
+  steps(site, node)
 end
 
 local function rename(site, old, new)

@@ -100,13 +100,13 @@ function Site:kill(node)
   node:kill()
 end
 
---- As SIGTERM for `phub serve -n`. Waits for as long as a stop may take.
-function Site:stop_together(nodes)
+--- As SIGTERM for `phub serve -n`. Waits for `ms`, by default for as long as a stop may take.
+function Site:stop_together(nodes, ms)
   for _, node in ipairs(nodes) do
     self:note("  signal %s", node.name)
     node:run(function() phub.process.spawn(function() phub.halt(0) end) end)
   end
-  self:sleep(70000)
+  self:sleep(ms or 70000)
 end
 
 --- Further arguments are options of `phub ready`.
