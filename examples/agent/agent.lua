@@ -50,10 +50,12 @@ local Payment = actor("payment", {
   public = { decide = "approve: boolean" }, allow = function(user) return user.staff == true end,
   lists = {
     mine = { query = function(user)
-      return user and { where = { customer = user.sub }, order = "-time", select = { "time", "cents", "status" } }
+      return user and { where = { { "customer", "=", user.sub } },
+        order = "-time", select = { "time", "cents", "status" } }
     end },
     waiting = { query = function(user)
-      return user and user.staff and { where = { status = "waiting" }, select = { "customer", "cents", "refund" } }
+      return user and user.staff and { where = { { "status", "=", "waiting" } },
+        select = { "customer", "cents", "refund" } }
     end },
   },
 })
@@ -97,7 +99,7 @@ local TOOLS = {
     run = function(customer) return Account(customer):statement() end },
   payments = { description = "The customer's latest payments. The name of each is its id.",
     run = function(customer)
-      local page, err = Payment.find { where = { customer = customer }, order = "-time", limit = PAGE }
+      local page, err = Payment.find { where = { { "customer", "=", customer } }, order = "-time", limit = PAGE }
       return page and { table.unpack(page) }, err -- without the cursor
     end },
   refund = { description = "Requests a refund of all or part of a payment, once. A person must approve it.",

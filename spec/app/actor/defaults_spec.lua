@@ -22,7 +22,7 @@ local FILLED = { n = 1, tags = {}, plan = "free", is_vip = false }
 
 local function count_stored(wanted)
   local query = require "phub.app.find.query"
-  local plan = query.counting((assert(query.plan("user", { where = { plan = wanted } }))))
+  local plan = query.counting((assert(query.plan("user", { where = { { "plan", "=", wanted } } }))))
   plan.is_stored = true
   return (assert(require "phub.app.find".execute(plan, 1000)))
 end
@@ -46,9 +46,9 @@ describe("the defaults of a type", function()
     cluster[1]:run(function()
       local User = actor "user"
       assert.same(FILLED, User("ann"):peek())
-      assert.same({ 2, 0 }, { User.count { where = { plan = "free" } }, count_stored "free" })
+      assert.same({ 2, 0 }, { User.count { where = { { "plan", "=", "free" } } }, count_stored "free" })
       assert(User("ann"):tag "a")
-      assert.same({ 2, 1 }, { User.count { where = { plan = "free" } }, count_stored "free" })
+      assert.same({ 2, 1 }, { User.count { where = { { "plan", "=", "free" } } }, count_stored "free" })
       assert.same(FILLED, User("bob"):get())
       assert.same({ n = 1, tags = {}, plan = "trial", is_vip = false }, User("new"):peek())
     end)
@@ -62,9 +62,9 @@ describe("the defaults of a type", function()
       local User = actor "user"
       assert(User("ann"):set("plan", false))
       assert.is_false(User("ann"):get().plan)
-      assert.equal(1, User.count { where = { plan = "free" } })
+      assert.equal(1, User.count { where = { { "plan", "=", "free" } } })
       assert(User("ann"):set("plan", nil))
-      assert.same({ 2, 1 }, { User.count { where = { plan = "free" } }, count_stored "free" })
+      assert.same({ 2, 1 }, { User.count { where = { { "plan", "=", "free" } } }, count_stored "free" })
       assert.equal("free", User("ann"):get().plan)
     end)
   end)

@@ -28,7 +28,7 @@ local REQUESTS = {
   restart = function(i) return phub.restart_child("actors", "doc:" .. i, { timeout = MS }) end,
   stop = function(i) return phub.stop_child("actors", "doc:" .. i, { awaitable = true, timeout = MS }):await(MS) end,
   move = function(i) return phub.migrate_child("actors", "doc:" .. i, phub.node.self(), { timeout = MS }) end,
-  find = function() return actor "doc".find { where = { likes = 0 }, select = { "likes" }, timeout = MS } end,
+  find = function() return actor "doc".find { where = { { "likes", "=", 0 } }, select = { "likes" }, timeout = MS } end,
 }
 
 -- Returns the numbers of the documents that the third node holds.

@@ -228,6 +228,18 @@ for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.
   end)
 end
 
+it("a suspended run of 0.10.0 keeps the results of its finds after their maps have been rewritten as lists", function()
+  local text = folders.read(SAMPLES:format "0.10.0" .. "app.lua")
+    :gsub('{ status = "open", price = %b{} }', '{ { "status", "=", "open" }, { "price", ">=", 10 } }')
+    :gsub('{ status = "open" } }%)', '{ { "status", "=", "open" } } })')
+  assert.not_matches("where = { status", text)
+  local file = folders.new() .. "/app.lua"
+  folders.write(file, text)
+  local node = gateway.serve(file, { storage = copy_directory "0.10.0" }):await_ready()
+  await_reply(node, CHORES.find, "chore:find", "get")
+  node.process:kill()
+end)
+
 local BEFORE_ORDERS = {
   ["0.6.0"] = "2025-11-25T12:00:11Z",
   ["0.7.0"] = "2025-11-25T12:00:04.4Z",

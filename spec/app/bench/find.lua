@@ -10,7 +10,7 @@ local servers = require "spec.support.servers"
 local BATCH, PAGES = 1000, 100
 
 local READ_PAGES = [[
-  local query = { where = { a = "open" }, order = "b", limit = 50, timeout = 300000 }
+  local query = { where = { { "a", "=", "open" } }, order = "b", limit = 50, timeout = 300000 }
   for _ = 1, ... do
     local page = assert(Item.find(query))
     assert(#page == 50)

@@ -69,6 +69,27 @@ describe("phub check", function()
     assert.same(expected, found)
   end)
 
+  it("warns of each where that is a map or is empty, and shows the list", function()
+    local found = {}
+    for _, finding in ipairs(checked.report(checked.program [[
+      local Shop = actor("shop", { lists = { mine = { query = function(user, params)
+        return { where = { owner = user.sub, price = { from = f { a = 1 }, below = params.below } } }
+      end } } })
+      function Shop:search(city)
+        local where = {}
+        where.city = city
+        if where.city == "where = { a = 1 }" then return Shop.count { where = {} } end
+        return Shop.find { where = { { "city", "=", city, optional = true } } }
+      end ]], backup).warnings) do
+      found[tonumber(finding.place:match "%d+$")] = finding.advice:match "^(.-)%. A" or finding.advice
+    end
+    assert.same({
+      [2] = 'Write where = { { "owner", "=", ... }, { "price", ">=", ... }, { "price", "<", ... } }',
+      [6] = 'Write where = { { "city", "=", ... } }',
+      [7] = "Leave where out.",
+    }, found)
+  end)
+
   it("names a method whose signature has another order", function()
     local code, _, errors = checked.run { "--from", backup, checked.program [[
       local Bank = actor("bank", { public = { move = "to: name, from: name" } })

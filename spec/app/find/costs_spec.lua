@@ -76,7 +76,7 @@ describe("with a directory, the pages of all actors", function()
   it("visit each a few times, and no actor of another type", function()
     local cluster <close> = start()
     check_pages(cluster)
-    assert.same({ "0500", "1000" }, cluster[1]:run(read_pages, { where = { is_rare = true }, limit = 1 }))
+    assert.same({ "0500", "1000" }, cluster[1]:run(read_pages, { where = { { "is_rare", "=", true } }, limit = 1 }))
     local count, visits = cluster[1]:run(function()
       assert(actor "shop"("s"):open())
       _G.work.visits = 0
@@ -88,12 +88,13 @@ describe("with a directory, the pages of all actors", function()
   for name, options in pairs { ["a migration"] = MIGRATION, ["a default"] = 'defaults = { plan = "free" }' } do
     it("read each once after " .. name .. ", while all, some or few states lack it", function()
       local cluster <close> = start(options)
-      check_pages(cluster, { plan = "free" })
-      assert.equal(COUNT, cluster[1]:run(function() return actor "lot".count { where = { plan = "free" } } end))
+      check_pages(cluster, { { "plan", "=", "free" } })
+      local query = { where = { { "plan", "=", "free" } } }
+      assert.equal(COUNT, cluster[1]:run(function(given) return actor "lot".count(given) end, query))
       cluster[1]:run(put, 2, COUNT, 2)
-      check_pages(cluster, { plan = "free" })
+      check_pages(cluster, { { "plan", "=", "free" } })
       for first = 1, 37, 2 do cluster[1]:run(put, first, COUNT, 40) end
-      check_pages(cluster, { plan = "free" })
+      check_pages(cluster, { { "plan", "=", "free" } })
     end)
   end
 end)

@@ -21,10 +21,11 @@ for _, storage in ipairs { "directory", "database" } do
       cluster[1]:run(items.put, items.numbered(9))
       cluster:sleep(5000)
       for _, node in ipairs(cluster) do node:run(function() _G.starts = 0 end) end
-      local query = { where = { a = { from = 2, below = 8 } }, order = "-a", limit = 2 }
+      local query = { where = { { "a", ">=", 2 }, { "a", "<", 8 } }, order = "-a", limit = 2 }
       query.after = cluster[1]:run(items.find, query).next
       for number, node in ipairs(cluster) do
-        assert.same({ 9, 6, 0 }, { count({}, number), count(query, number), count({ where = { a = "1" } }, number) })
+        local of_texts = count({ where = { { "a", "=", "1" } } }, number)
+        assert.same({ 9, 6, 0 }, { count({}, number), count(query, number), of_texts })
         assert.equal(0, node:run(function() return _G.starts end))
       end
     end)
@@ -38,7 +39,7 @@ for _, storage in ipairs { "directory", "database" } do
 
     it("is no effect of a method, and does not see its changes", function()
       cluster[1]:run(items.put, { me = { a = 1 } })
-      assert.equal(1, in_method "(...).a = 2 return Item.count { where = { a = 1 } }")
+      assert.equal(1, in_method '(...).a = 2 return Item.count { where = { { "a", "=", 1 } } }')
       local _, err = in_method "(...).a = 3 assert(Item.count {}) assert(Item('other'):run 'return nil, \"no\"')"
       assert.equal("refused", err.code)
       assert.equal(2, in_method "return (...).a")
@@ -68,7 +69,7 @@ describe("count", function()
       local Own, Counter = actor "own", actor "counter"
       assert.same({ "mine", "minemine", 5 }, { Own(1):count(), Own(1):twice(), actor "constant".count })
       assert.same({ 1, 2, 1 }, { Counter(1):add(), Counter(1):add(), Counter(2):add() })
-      assert.same({ 2, 1 }, { Counter.count(), Counter.count { where = { count = 2 } } })
+      assert.same({ 2, 1 }, { Counter.count(), Counter.count { where = { { "count", "=", 2 } } } })
       assert.error_matches(function() Counter:add() end, "the type counter has no field count")
     end)
   end)

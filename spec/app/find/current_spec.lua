@@ -3,6 +3,7 @@ local actor = require "phub.actor"
 local folders = require "spec.support.folders"
 local json = require "phub.json"
 local seed = require "spec.support.seed"
+local model = require "spec.app.support.find_model"
 local testing = require "phub.testing"
 
 local APP = [[
@@ -40,7 +41,9 @@ local VALUES = {
   plan = { "free", "pro", false, LONG }, rank = { 1, 2, 3, 2.5, { 1 } }, price = { 1, 2, 3, 4 }, title = { "a", LONG },
 }
 local CONDITIONS = {
-  plan = { "free", "pro", {}, { below = "g" } }, rank = { 2, { from = 2 }, { below = 2 } }, price = { 1, { from = 3 } },
+  { "plan", "=", "free" }, { "plan", "=", "pro" }, { "plan", "=", optional = true }, { "plan", "<", "g" },
+  { "rank", "=", 2 }, { "rank", ">=", 2 }, { "rank", "<", 2 }, { "rank", "<", 3 },
+  { "price", "=", 1 }, { "price", ">=", 3 },
 }
 local NAMES = { "plan", "rank", "price", "title" }
 
@@ -57,9 +60,10 @@ local function random_states(first, last)
 end
 
 local function random_query()
-  local query = { where = {}, order = pick { "rank", "-rank", "price", "-price", "plan" }, limit = pick { 7, 30 } }
-  for i = 1, 3 do
-    if math.random(3) == 1 then query.where[NAMES[i]] = pick(CONDITIONS[NAMES[i]]) end
+  local query = { order = pick { "rank", "-rank", "price", "-price", "plan" }, limit = pick { 7, 30 } }
+  for i = 1, math.random(0, 2) do
+    query.where = query.where or {}
+    query.where[i] = CONDITIONS[math.random(#CONDITIONS)]
   end
   query.select = pick { {}, { "title" }, { "rank", "price", "tags" } }
   return query
@@ -69,19 +73,11 @@ local function as_field(value)
   if type(value) ~= "table" and value ~= LONG then return value end
 end
 
-local function meets(value, wanted)
-  if type(wanted) ~= "table" then return value == wanted end
-  local bound = wanted.from or wanted.below
-  if not bound then return true end
-  return type(value) == type(bound) and (value < bound) == (wanted.below ~= nil)
-end
-
 local function expected_rows(states, query)
   local rows, keys = {}, {}
   local sign, order = (query.order or ""):match "^(%-?)(.*)"
   for name, state in pairs(states) do
-    local is_match, shown, value = true, {}, as_field(state[order])
-    for field, wanted in pairs(query.where) do is_match = is_match and meets(as_field(state[field]), wanted) end
+    local is_match, shown, value = model.matches(query, model.fields(state)), {}, as_field(state[order])
     for _, field in ipairs(query.select or {}) do shown[field] = state[field] end
     for field, stored in pairs(query.select and {} or state) do shown[field] = as_field(stored) end
     local text = math.type(value) and ("%.1f"):format(value) or tostring(value)

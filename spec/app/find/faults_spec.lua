@@ -90,7 +90,7 @@ local function pick(list) return list[math.random(#list)] end
 local function random_state(serial) return { serial = serial, a = math.random(3), b = math.random(20) } end
 
 local function random_query()
-  return { where = pick { {}, { a = math.random(3) }, { b = { from = math.random(15) } } },
+  return { where = ({ { { "a", "=", math.random(3) } }, { { "b", ">=", math.random(15) } } })[math.random(3)],
     order = ({ "b", "-b", "-serial" })[math.random(4)], limit = pick { 1, 3, 10, 100 }, timeout = pick { 500, 10000 } }
 end
 

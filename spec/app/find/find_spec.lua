@@ -27,7 +27,7 @@ for _, storage in ipairs { "directory", "database" } do
       cluster[1]:run(items.put, numbered(9))
       cluster:sleep(5000)
       for _, node in ipairs(cluster) do node:run(function() _G.starts = 0 end) end
-      local query = { where = { a = { from = 2, below = 8 } }, order = "-a", limit = 3 }
+      local query = { where = { { "a", ">=", 2 }, { "a", "<", 8 } }, order = "-a", limit = 3 }
       local page = find(query)
       assert.equal("i7 i6 i5", names(page))
       query.after, query.select = page.next, {}
@@ -77,7 +77,7 @@ for _, storage in ipairs { "directory", "database" } do
       for i = 1, 3 do cluster[i]:kill() end
       for i = 1, 3 do cluster[i]:start() end
       cluster:sleep(30000)
-      assert.equal("me", names(find { where = { seen = 1 } }))
+      assert.equal("me", names(find { where = { { "seen", "=", 1 } } }))
     end)
 
     it("is repeated by the replay of a method that its failure has suspended", function()
@@ -87,14 +87,14 @@ for _, storage in ipairs { "directory", "database" } do
       assert.is_true(err.suspended)
       for _, node in ipairs(cluster) do node:run(function() _G.is_repaired = true end) end
       cluster:sleep(120000)
-      assert.equal("me", names(find { where = { seen = 1 } }))
+      assert.equal("me", names(find { where = { { "seen", "=", 1 } } }))
     end)
 
     it("fails with min_version while any older state exists", function()
       assert.same({}, find { min_version = 2 })
       cluster[1]:run(items.put, numbered(1))
       assert.equal("i1", names(find { min_version = 1 }))
-      assert.equal("older_state", select(2, find({ where = { a = 5 }, min_version = 2 }, 4)).code)
+      assert.equal("older_state", select(2, find({ where = { { "a", "=", 5 } }, min_version = 2 }, 4)).code)
     end)
 
     it("waits for a partition to heal, or fails", function()
@@ -249,9 +249,9 @@ describe("the input of find", function()
 
   it("is refused with the name of what is wrong", function()
     local many = {}
-    for i = 1, 17 do many["f" .. i] = i end
+    for i = 1, 17 do many[i] = { "f" .. i, "=", i } end
     for key, values in pairs {
-      where = { 1, { "a" }, { ["a'b"] = 1 }, many }, order = { "", "-", "a b", "--a", 1 }, sort = { "a" },
+      where = { 1, { "a" }, { { "a'b", "=", 1 } }, many }, order = { "", "-", "a b", "--a", 1 }, sort = { "a" },
       limit = { 0, 1001, 1.5, "1" }, select = { "a", { "a.b" }, { a = true } }, min_version = { 0 }, timeout = { -1 },
       after = { "", "zz", 1, false, ("0"):rep(1e6), cursor.write("a", { name = "x", value = 1 }) },
     } do
@@ -260,9 +260,11 @@ describe("the input of find", function()
         assert.same({ "invalid_argument", key }, { err.code, err.key })
       end
     end
-    for _, value in ipairs { 0 / 0, math.huge, "\0", "\xFF", "\u{D800}", ("x"):rep(256), print, { 1 }, { to = 1 },
-      { from = false }, { from = 1, below = "a" }, { below = {} } } do
-      assert.equal("where.a", select(2, query.plan("item", { where = { a = value } })).key)
+    for _, value in ipairs { 0 / 0, math.huge, "\0", "\xFF", "\u{D800}", ("x"):rep(256), print, {}, { from = 1 } } do
+      assert.equal("where.a", select(2, query.plan("item", { where = { { "a", "=", value } } })).key)
+    end
+    for _, range in ipairs { { 1 }, { to = 1 }, { from = false }, { from = 1, below = "a" }, { below = {} } } do
+      assert.equal("where.a", select(2, query.plan("item", { where = { a = range } }, true)).key)
     end
   end)
 

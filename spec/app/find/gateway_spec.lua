@@ -11,15 +11,18 @@ local APP = [[
   local Note = actor("note", {
     public = { put = "owner: string, rank: number, done: boolean", hold = "on: boolean", binary = "" },
     lists = {
-      mine = { query = function(user) return user and { where = { owner = user.sub } } end },
+      mine = { query = function(user) return user and { where = { { "owner", "=", user.sub } } } end },
       some = { params = "done: boolean, from: number?, owner: string?", query = function(_, p)
-        return { where = { done = p.done, rank = { from = p.from }, owner = p.owner } }
+        return { where = { { "done", "=", p.done }, { "rank", ">=", p.from, optional = true },
+          { "owner", "=", p.owner, optional = true } } }
       end },
       claimed = { query = function(user)
-        return { where = user.where or { owner = user.owner or user.team.owner } }
+        return { where = { { "owner", "=", user.owner or user.team.owner } } }
       end },
       top = constant { order = "-rank", select = { "rank" }, limit = 2 },
-      counted = { count = true, query = function(user) return { where = { owner = user.sub }, limit = 1 } end },
+      counted = { count = true, query = function(user)
+        return { where = { { "owner", "=", user.sub } }, limit = 1 }
+      end },
       leaky = constant { order = "secret", select = { "rank" } },
       typo = constant { wehre = {} },
       newer = constant { min_version = 2 },
@@ -31,7 +34,7 @@ local APP = [[
   end
   require "phub.gateway".route("GET /found/{by}", function(request)
     local user = request.user or assert(require "phub.gateway".verify(request.query.link))
-    local found, err = Note[request.params.by] { where = { owner = user.owner } }
+    local found, err = Note[request.params.by] { where = { { "owner", "=", user.owner } } }
     return { json = found or err.message }
   end)
   function Note:binary() return Note("\xFF"):put("binary", 0, false) end
@@ -93,15 +96,13 @@ describe("the gateway's lists", function()
       claims.sub, claims.exp = "eve", os.time() + 600
       return node:get("/_list/note/claimed", { Authorization = "Bearer " .. gateway.jwt(claims) })
     end
-    for _, claims in ipairs { { owner = "ann" }, { team = { owner = "ann" } }, { where = { owner = "ann" } } } do
+    for _, claims in ipairs { { owner = "ann" }, { team = { owner = "ann" } } } do
       assert.equal(2, #select(2, get(claims)).rows)
     end
-    for _, claims in ipairs {
-      { owner = {} }, { owner = { from = "" } }, { team = { owner = {} } }, { where = {} }, { where = { owner = {} } },
-    } do
+    for _, claims in ipairs { { owner = {} }, { owner = { from = "" } }, { team = { owner = {} } } } do
       local status, body = get(claims)
       assert.equal(400, status)
-      assert.matches("the token's claim", body.error.message)
+      assert.matches("where.owner", body.error.message)
     end
   end)
 
@@ -110,8 +111,8 @@ describe("the gateway's lists", function()
     assert.equal(2, (select(2, node:get("/found/count?link=" .. token_of "ann"))))
     for _, owner in ipairs { {}, { from = "" } } do
       local token = token_of(owner)
-      assert.matches("the token's claim", (select(2, node:get("/found/find", { Authorization = "Bearer " .. token }))))
-      assert.matches("the token's claim", (select(2, node:get("/found/count?link=" .. token))))
+      assert.matches("where.owner", (select(2, node:get("/found/find", { Authorization = "Bearer " .. token }))))
+      assert.matches("where.owner", (select(2, node:get("/found/count?link=" .. token))))
     end
   end)
 
@@ -155,6 +156,25 @@ describe("the gateway's lists", function()
       console.log(list.rows[0].name + " " + list.next + " " + found.rows[0].fields.secret);
     ]]):format(uv.cwd(), node.url)
     assert.equal("n2 null classified", gateway.javascript("--input-type=module", "-e", script):line(gateway.MS))
+  end)
+
+  it("refuse a null in the map of a backend, and the JavaScript client sends no missing value", function()
+    for where, expected in pairs {
+      ['{"owner": null}'] = 400, ['{"done": true, "owner": null}'] = 400,
+      ['{"rank": {"from": 1, "below": null}}'] = 400,
+      ['[["owner", "=", "ann"]]'] = 400, ["{}"] = 200, ["null"] = 200, ['{"rank": {}}'] = 200,
+    } do
+      assert.equal(expected, (node:post("/_find/note", ('{"where": %s}'):format(where))), where)
+    end
+    local script = ([[
+      import { connect } from "%s/lua/phub/app/gateway/client/client.js";
+      const client = connect("%s", { token: process.env.PHUB_GATEWAY_SECRET });
+      const wheres = [{ owner: undefined }, { owner: null }, { rank: { from: 1, below: undefined } }];
+      const errors = await Promise.all(wheres.map((where) => client.find("note", { where }).catch((error) => error)));
+      console.log(errors.map((error) => error.name + " " + error.message.split(" ")[0]).join(", "));
+    ]]):format(uv.cwd(), node.url)
+    assert.equal("TypeError where.owner, TypeError where.owner, TypeError where.rank.below",
+      gateway.javascript("--input-type=module", "-e", script):line(gateway.MS))
   end)
 
   it("survive a name that is not UTF-8", function()

@@ -35,12 +35,14 @@ local function random_states()
 end
 
 local function random_query()
-  local query = { where = {}, limit = pick { 3, 17, 40, 1000 }, select = ({ {}, { "b", "none" } })[math.random(6)] }
+  local query = { limit = pick { 3, 17, 40, 1000 }, select = ({ {}, { "b", "none" } })[math.random(6)] }
   query.order = math.random(5) > 1 and pick { "", "-" } .. pick(FIELDS) or nil
-  for _ = 1, pick { 0, 1, 1, 1, 2 } do
-    local list = pick { NUMBERS, TEXTS }
-    query.where[pick(FIELDS)] = pick { random_value(), { from = pick(list) }, { below = pick(list) },
-      { from = pick(list), below = pick(list) } }
+  local bounds = pick { NUMBERS, TEXTS }
+  for i = 1, pick { 0, 1, 1, 2, 2, 3, 4 } do
+    local field, operator = pick { FIELDS[1], pick(FIELDS) }, pick { "=", ">=", "<" }
+    local condition = { field, operator, operator == "=" and random_value() or pick(bounds) }
+    query.where = query.where or {}
+    query.where[i] = math.random(8) > 1 and condition or { field, operator, optional = true }
   end
   return query
 end
@@ -101,7 +103,8 @@ describe("find in PostgreSQL", function()
     node:phub(0, "index")
     local name, wide = noise(255), { a = noise(255), b = noise(255), c = noise(255), d = noise(255) }
     node:put { [name] = wide }
-    assert.same({ { name = name, fields = wide } }, node:find { where = wide })
+    local where = { { "a", "=", wide.a }, { "b", "=", wide.b }, { "c", "=", wide.c }, { "d", "=", wide.d } }
+    assert.same({ { name = name, fields = wide } }, node:find { where = where })
     node:eval_within(60000, [[
       assert(Item("many", { timeout = 60000 }):run "for i = 1, 100001 do (...)['k' .. i] = 1e308 end") ]])
     assert.same({ name = "many", fields = {} }, node:find { order = "a" }[1])
@@ -134,7 +137,7 @@ describe("find in PostgreSQL", function()
       end]]
     assert.equal("\xFF, large ann", items.names(node:find { order = "-price" }))
     assert.equal("item:large", node:eval "return loaded")
-    assert.equal(2, node:count { where = { price = { from = 2 } } })
+    assert.equal(2, node:count { where = { { "price", ">=", 2 } } })
   end)
 
   it("reads pages of older states range by range", function()
@@ -147,7 +150,7 @@ describe("find in PostgreSQL", function()
     eventually(function() return sql "select count(*) from phub.child where owner <> 0" == "0" end)
     node:stop()
     node = items.add_node(c, { storage = url }, 2)
-    local query, names = { where = { price = { below = 3 } }, limit = 2 }, {}
+    local query, names = { where = { { "price", "<", 3 } }, limit = 2 }, {}
     repeat
       local page = node:find(query)
       table.insert(names, items.names(page))
@@ -195,11 +198,12 @@ describe("find in PostgreSQL", function()
     end
     for _ = 1, 2 do
       for _, query in ipairs {
-        { min_version = 1 }, { where = { a = "none" } }, { where = { a = "open" } }, { order = "-a" },
-        { where = { a = "open" }, order = "b" },
-        { where = { a = "open", b = { from = 100 } }, order = "b" },
-        { where = { a = "open", b = { from = 100, below = 19000 } }, order = "-b" },
-        { where = { a = "open", b = { from = 9999, below = 10001 } }, order = "b" },
+        { min_version = 1 }, { where = { { "a", "=", "none" } } },
+        { where = { { "a", "=", "open" } } }, { order = "-a" },
+        { where = { { "a", "=", "open" } }, order = "b" },
+        { where = { { "a", "=", "open" }, { "b", ">=", 100 } }, order = "b" },
+        { where = { { "a", "=", "open" }, { "b", ">=", 100 }, { "b", "<", 19000 } }, order = "-b" },
+        { where = { { "a", "=", "open" }, { "b", ">=", 9999 }, { "b", "<", 10001 } }, order = "b" },
       } do
         for _, value in ipairs { false, 10000 } do
           local count, text = blocks(query, value or nil)
@@ -240,7 +244,8 @@ describe("find in PostgreSQL", function()
         reports[i] = require "phub.app.find.task".spawn(Item.find, { order = "total", timeout = math.huge })
       end ]]
     eventually(function() return sleepers() == "3" end)
-    for _, query in ipairs { {}, { where = { a = 1 } }, { order = "-a" }, { where = { a = 1 }, order = "b" } } do
+    local where = { { "a", "=", 1 } }
+    for _, query in ipairs { {}, { where = where }, { order = "-a" }, { where = where, order = "b" } } do
       assert.equal("ann", items.names(node:find(query)))
     end
     assert.equal("3", sleepers())

@@ -74,7 +74,7 @@ describe("a suspended run", function()
   end)
 
   it("finds again", function()
-    suspend(PAY .. 'assert(actor "script".find { where = { n = 7 } }[1], "bug")')
+    suspend(PAY .. 'assert(actor "script".find { where = { { "n", "=", 7 } } }[1], "bug")')
     call("self.n = 7", 2)
     cluster:sleep(5000)
     assert.is_false(is_suspended())

@@ -23,7 +23,7 @@ local function echo(_, secret) return secret end
 
 actor("gate", { allow = misjudge, public = { echo = "secret: any" },
   lists = { all = { query = misjudge }, by = { params = "text: string", query = function(_, params)
-    return { where = { text = params.text .. "\0" } }
+    return { where = { { "text", "=", params.text .. "\0" } } }
   end } } }).echo = echo
 actor("door", { allow = function(user, _, _, _) return misjudge(user) end,
   public = { echo = "secret: any" } }).echo = echo

@@ -14,15 +14,15 @@ function model.fields(state)
   return fields
 end
 
+local function meets(value, operator, wanted)
+  if wanted == nil then return true end -- an optional condition
+  if operator == "=" then return value == wanted end
+  return type(value) == type(wanted) and (value < wanted) == (operator == "<")
+end
+
 function model.matches(query, fields)
-  for name, wanted in pairs(query.where or {}) do
-    local value = fields[name]
-    if type(wanted) ~= "table" then
-      if value ~= wanted then return false end
-    elseif wanted.from and not (type(value) == type(wanted.from) and value >= wanted.from) or
-      wanted.below and not (type(value) == type(wanted.below) and value < wanted.below) then
-      return false
-    end
+  for _, condition in ipairs(query.where or {}) do
+    if not meets(fields[condition[1]], condition[2], condition[3]) then return false end
   end
   return true
 end

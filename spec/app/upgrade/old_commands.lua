@@ -23,7 +23,7 @@ member:put(items.numbered(ACTORS))
 
 local expected = ACTORS - FROM + 1
 for _, node in ipairs { member, observer, observer } do -- an observer asks each member in turn
-  local count, err = node:count { where = { a = { from = FROM } }, timeout = 60000 }
+  local count, err = node:count { where = { { "a", ">=", FROM } }, timeout = 60000 }
   assert(count == expected, tostring(count or err))
 end
 for _, node in ipairs { member, old } do
@@ -59,7 +59,7 @@ for number, pair in ipairs { { member, OLD }, { old, {} } } do
 end
 member:eval_within(WAIT_MS, [[
   for i = 101, 140 do assert(Item("i" .. i, { timeout = 60000 }):run "select(2, ...).delete { erase = true }") end ]])
-assert(member:count { where = { a = { from = FROM } }, timeout = 60000 } == expected - 40)
+assert(member:count { where = { { "a", ">=", FROM } }, timeout = 60000 } == expected - 40)
 assert(old:logged "error" == 0, old.process.errors)
 c:stop()
 folders.remove()

@@ -23,7 +23,7 @@ local START = [[
 
 local c = cluster.start(0, { hub = false })
 local disks = folders.new()
-local nodes, addresses = {}, {}
+local nodes, addresses, is_upgraded = {}, {}, {}
 for i, port in ipairs(free_ports(NODES)) do addresses[i] = "127.0.0.1:" .. port end
 
 local function boot(i, env, defaults)
@@ -40,8 +40,12 @@ end
 local function upgrade(i)
   nodes[i]:stop(WAIT_MS)
   boot(i, nil, { plan = "free" })
+  is_upgraded[i] = true
   await_members(i)
 end
+
+-- Each release has its own form of `where`.
+local function rare_on(i) return is_upgraded[i] and { { "is_rare", "=", true } } or { is_rare = true } end
 
 -- Expects every step-th lot. `between` runs after the first page.
 local function check_pages(i, query, step, between)
@@ -65,7 +69,7 @@ end
 
 local function check_all(i)
   check_pages(i, { limit = 7 }, 1)
-  check_pages(i, { where = { is_rare = true }, limit = 1 }, RARE)
+  check_pages(i, { where = rare_on(i), limit = 1 }, RARE)
 end
 
 local ok, err = xpcall(function()
@@ -79,8 +83,8 @@ local ok, err = xpcall(function()
   check_pages(1, { limit = 7 }, 1, function() upgrade(1) end)
   check_all(1)
   check_all(2)
-  check_pages(1, { where = { plan = "free", is_rare = true }, limit = 1 }, RARE)
-  check_pages(1, { where = { plan = "free" }, limit = 7 }, 1, function() upgrade(2) end)
+  check_pages(1, { where = { { "plan", "=", "free" }, { "is_rare", "=", true } }, limit = 1 }, RARE)
+  check_pages(1, { where = { { "plan", "=", "free" } }, limit = 7 }, 1, function() upgrade(2) end)
   check_pages(1, { limit = 7 }, 1, function() upgrade(3) end)
   check_all(3)
 end, debug.traceback)

@@ -14,7 +14,7 @@ local MOST_COLUMNS = 1000
 ---@return phub.find.query?, string? problem
 local function query_of(given)
   local where, problem = conditions.parse { table.unpack(given, 2) }
-  if not where then return nil, problem end
+  if problem then return nil, problem end
   local select = given.select and {}
   for name in (given.select or ""):gmatch "[^,%s]+" do select[#select + 1] = name end
   return { where = where, order = given.order, select = select }

@@ -16,7 +16,6 @@ local LIST_KEYS = { params = true, count = true, query = true }
 local INDEX_FIELDS = 4 -- more could exceed the size of an index entry in PostgreSQL, and fail a save
 local INDEX = 'index: lists of 1 to 4 field names expected, as in index = { { "status", "closes" } }'
 
---- A parameter of the type `any` would let a user pass a range where the query expects a value.
 ---@param list any
 ---@return string? problem
 local function check_list(list)

@@ -5,6 +5,7 @@ local fields = require "phub.app.find.fields"
 local order = require "phub.app.find.order"
 local schema = require "phub.internal.schema"
 local task = require "phub.app.find.task"
+local where = require "phub.app.find.where"
 
 local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 
@@ -13,7 +14,7 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field below? string|number  exclusive
 
 ---@class phub.find.query
----@field where? table<string, phub.find.value|phub.find.range>
+---@field where? phub.find.comparison[]
 ---@field order? string  a field, with "-" before it for descending order; default: by name
 ---@field select? string[]  the fields to return; default: all
 ---@field limit? integer  1 to 1,000; default: all
@@ -53,9 +54,8 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field is_stored? true  judges the stored fields, whatever the code would make of them
 ---@field lists_ruined? boolean  the name of a ruined actor tells whether the page needs it
 
-local MOST_CONDITIONS, MOST_SELECTED = 16, 100
+local MOST_SELECTED = 100
 local RELATIONS = { [0] = "equal", "from", "below" } -- lph_relation
-local VALUE = "a boolean, a finite number or UTF-8 text of up to 255 bytes without NUL"
 
 ---@type table<string, phub.schema.rule>
 local RULES = {
@@ -71,44 +71,6 @@ local RULES = {
   min_version = schema.integer(1, 0xffffffff),
   timeout = schema.ms,
 }
-
-local claims = setmetatable({}, { __mode = "k" }) ---@type table<table, true>
-
---- Marks the tables in a token's claims, so that no query takes one for a range. A claim such as `"org": []` would be a
---- range without bounds, and match every actor.
----@param parent table
-function query.mark_claims(parent)
-  for _, value in next, parent do
-    if type(value) == "table" then
-      claims[value] = true
-      query.mark_claims(value)
-    end
-  end
-end
-
----@param value any
----@return boolean
-function query.is_claim(value) return claims[value] == true end
-
----@param field string
----@param wanted any
----@return phub.find.condition?, string? problem
-local function condition_of(field, wanted)
-  local condition = { field = field, equal = fields.normalise(wanted) }
-  if condition.equal ~= nil then return condition end
-  if type(wanted) ~= "table" then return nil, VALUE .. " expected" end
-  if claims[wanted] then return nil, "a single value expected, but the token's claim is an array or an object" end
-  for key, bound in pairs(wanted) do
-    if key ~= "from" and key ~= "below" then return nil, "a range has only the keys from and below" end
-    if type(bound) == "boolean" then return nil, "a range has numbers or texts as its bounds" end
-    condition[key] = fields.normalise(bound)
-    if not condition[key] then return nil, VALUE .. " expected" end
-  end
-  if wanted.from and wanted.below and type(wanted.from) ~= type(wanted.below) then
-    return nil, "both bounds of a range must have the same type"
-  end
-  return condition
-end
 
 ---@param key string
 ---@param problem? string
@@ -128,23 +90,27 @@ local function refuse_name(parent, name, problem)
   return nil, err
 end
 
+---@param flaw phub.find.flaw
+---@return phub.error
+local function error_of(flaw)
+  if flaw.field then return select(2, refuse_name("where", flaw.field, flaw.text)) end
+  return select(2, refuse("where", flaw.text))
+end
+
 ---@param type_name string
 ---@param given phub.find.query
+---@param has_map? boolean  `where` is a map of values and ranges
 ---@return phub.find.plan?
 ---@return phub.error?  `invalid_argument`, with `key`
-function query.plan(type_name, given)
+---@return phub.find.flaw?  if the error concerns the conditions
+function query.plan(type_name, given, has_map)
   local key, message = schema.check(given, RULES, schema.describe)
   if fields.is_name(key) then return refuse_name("", key, message) end
   if key ~= nil then return refuse("a key of the query", message) end
-  if claims[given.where] and not next(given.where) then return refuse("where", "the token's claim is empty") end
-  local conditions = {}
-  for field, wanted in pairs(given.where or {}) do
-    if not fields.is_name(field) then return refuse("where", "the name of a field must be an identifier") end
-    if #conditions == MOST_CONDITIONS then return refuse("where", ("at most %d fields"):format(MOST_CONDITIONS)) end
-    local condition, problem = condition_of(field, wanted)
-    if not condition then return refuse_name("where", field, problem) end
-    conditions[#conditions + 1] = condition
-  end
+  local list, conditions, flaw = given.where, nil, nil
+  if list and has_map then list, flaw = where.list_of(list) end
+  if not flaw then conditions, flaw = where.conditions(list) end
+  if flaw then return nil, error_of(flaw), flaw end
   local after = cursor.read(given.order, given.after)
   if given.after ~= nil and not after then return refuse("after", "this is no cursor of a query with this order") end
   local field = given.order and given.order:match "^%-?(.*)"

@@ -40,7 +40,7 @@ function http.request(given)
   if not request then return nil, err end
   err = request.limit and check_limit(request.limit)
   if err then return nil, err end
-  return once.perform_request("http", steps.send, request)
+  return steps.send(request)
 end
 
 return http

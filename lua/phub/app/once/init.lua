@@ -86,7 +86,6 @@ function once.visible_state(module, state) return hosts.of(module).visible_state
 once.enter = contexts.enter
 once.context = contexts.current
 once.subject = contexts.subject
-once.perform_request = contexts.perform_request
 once.enter_origin = origins.enter
 once.entered_origin = origins.entered
 once.origin = origins.current

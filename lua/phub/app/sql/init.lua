@@ -110,7 +110,7 @@ function Database:read(text, ...)
   if once.request_context() == "callback" then
     rows, err = once.read_sql("sql.read", statements.digest(statement), step)
   else
-    rows, err = once.perform_request(text, step)
+    rows, err = step()
   end
   if not err then return rows end
   if err.code == "invalid_argument" then raise("%s", err.message) end

@@ -1,7 +1,7 @@
 -- The conditions of a query as users write them: FIELD=VALUE, FIELD>=VALUE or FIELD<VALUE.
 local conditions = {}
 
-local BOUNDS = { [">="] = "from", ["<"] = "below" }
+local OTHER_BOUND = { [">="] = "<", ["<"] = ">=" }
 
 --- JSON's numbers, booleans and quoted strings stand for themselves, and any other word is text.
 ---@param word string
@@ -20,23 +20,21 @@ function conditions.split(condition) return condition:match "^([^=<>!]+)([<>!]?=
 
 --- The field `where` of a query.
 ---@param words string[]
----@return table?, string? problem
+---@return phub.find.comparison[]?  nil without words
+---@return string? problem
 function conditions.parse(words)
   local where = {}
   for _, condition in ipairs(words) do
     local field, operator, word = conditions.split(condition)
-    local bound = BOUNDS[operator]
-    if not bound and operator ~= "=" then
+    if not OTHER_BOUND[operator] and operator ~= "=" then
       return nil, condition .. ": FIELD=VALUE, FIELD>=VALUE or FIELD<VALUE expected"
     end
-    local known = where[field]
-    if known ~= nil and not (bound and type(known) == "table" and known[bound] == nil) then
-      return nil, field .. " has two conditions"
+    for _, known in ipairs(where) do
+      if known[1] == field and known[2] ~= OTHER_BOUND[operator] then return nil, field .. " has two conditions" end
     end
-    where[field] = bound and (known or {}) or value_of(word)
-    if bound then where[field][bound] = value_of(word) end
+    table.insert(where, { field, operator, value_of(word) })
   end
-  return where
+  return where[1] and where
 end
 
 return conditions

@@ -45,10 +45,12 @@ function misses.other_readings(words)
     end
     table.insert(spellings, field .. operator .. (other or word))
   end
-  local respelt = assert(conditions.parse(spellings))
+  local respelt = conditions.parse(spellings) or {}
   for _, reading in ipairs(readings) do
     reading.where = assert(conditions.parse(words))
-    reading.where[reading.field] = respelt[reading.field]
+    for i, comparison in ipairs(respelt) do
+      if comparison[1] == reading.field then reading.where[i] = comparison end
+    end
   end
   if readings[2] then -- an actor may have the other type in all of these fields
     local first = readings[1]

@@ -9,6 +9,7 @@ local findings = require "phub.app.command.check.findings"
 local lines = require "phub.app.command.check.lines"
 local markers = require "phub.app.command.check.markers"
 local progresses = require "phub.app.command.check.progress"
+local queries = require "phub.app.command.check.queries"
 local registry = require "phub.app.actor.base.registry"
 local replays = require "phub.app.command.check.replays"
 local report = require "phub.app.command.check.report"
@@ -87,6 +88,7 @@ local function check(input, progress)
   read(input, progress, scan)
   scan:finish()
   lines.check(found)
+  queries.check(found)
 
   local census = markers.new(found)
   if next(scan.to_load) then

@@ -50,6 +50,9 @@ function sources.has_literal(text)
   return false
 end
 
+---@return phub.check.source[]
+function sources.all() return files end
+
 --- Calls fn for each line that is not a comment.
 ---@param fn fun(line: string, place: string)
 function sources.each_line(fn)

@@ -57,7 +57,7 @@ local function plan_of(given)
     if type(word) ~= "string" then return nil, core.error("invalid_argument", "where: strings expected") end
   end
   local where, problem = conditions.parse(given.where)
-  if not where then return nil, core.error("invalid_argument", problem) end
+  if problem then return nil, core.error("invalid_argument", problem) end
   return query.plan(given.type, { where = where, order = given.order, after = given.after, limit = PAGE_SIZE })
 end
 

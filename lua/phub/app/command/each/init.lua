@@ -159,7 +159,7 @@ local function select_actors(session, list)
   end
   local words = { table.unpack(given, 2) }
   local where, problem = conditions.parse(words)
-  if not where then return command.misused(problem --[[@as string]]) end
+  if problem then return command.misused(problem) end
   local plan, err = require "phub.app.find.query".plan(given[1], { where = where, select = {} })
   if not plan then return command.misused(assert(err).message) end
   local failure = selection.fill(session, plan, words, list)

@@ -3,7 +3,6 @@ local core = require "phub.core"
 local json = require "phub.json"
 local jwt = require "phub.app.gateway.auth.jwt"
 local oidc = require "phub.app.gateway.auth.oidc"
-local query = require "phub.app.find.query"
 
 local token = {}
 
@@ -45,12 +44,15 @@ local function is_signed(parts, secrets)
   return false
 end
 
+--- Waits if a provider's token needs keys that the node has not fetched yet.
 ---@param text string
 ---@param verifier phub.gateway.verifier
----@param now number
----@param max_wait? number
----@return phub.gateway.user?, string? problem, boolean? is_temporary
-local function claims_of(text, verifier, now, max_wait)
+---@param now number  seconds since 1970
+---@param max_wait? number  ms
+---@return phub.gateway.user?
+---@return string? problem  never quotes the token
+---@return boolean? is_temporary  the token cannot be checked at the moment
+function token.verify(text, verifier, now, max_wait)
   local parts = jwt.split(text)
   if not parts then return nil, "the token is invalid" end
   local header = parts.header == HEADER and HEADER_FIELDS or jwt.decode(parts.header)
@@ -69,20 +71,6 @@ local function claims_of(text, verifier, now, max_wait)
     return nil, FOR_ANOTHER_AUDIENCE
   end
   return claims
-end
-
---- Waits if a provider's token needs keys that the node has not fetched yet.
----@param text string
----@param verifier phub.gateway.verifier
----@param now number  seconds since 1970
----@param max_wait? number  ms
----@return phub.gateway.user?
----@return string? problem  never quotes the token
----@return boolean? is_temporary  the token cannot be checked at the moment
-function token.verify(text, verifier, now, max_wait)
-  local claims, problem, is_temporary = claims_of(text, verifier, now, max_wait)
-  if claims then query.mark_claims(claims) end
-  return claims, problem, is_temporary
 end
 
 return token

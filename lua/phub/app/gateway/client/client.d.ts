@@ -125,7 +125,8 @@ export interface Page {
 }
 
 export interface Query {
-  where?: Record<string, Field | { from?: string | number | bigint; below?: string | number | bigint } | undefined>;
+  /** A value or a bound that is `undefined` throws. To go without a condition, leave its key out. */
+  where?: Record<string, Field | { from?: string | number | bigint; below?: string | number | bigint }>;
   /** A field, with "-" before it for descending order. */
   order?: string;
   select?: string[];

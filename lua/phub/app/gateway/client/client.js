@@ -85,6 +85,16 @@ function stringify(whole) {
   return prefix ? text.replace(new RegExp(`"${prefix}([^"]*)"`, "g"), "$1") : text;
 }
 
+// JSON would drop a missing value, and with it a condition. Gateways of 0.10.0 drop a null too.
+function refuseMissing(conditions, path) {
+  for (const [key, value] of Object.entries(conditions)) {
+    if (value === undefined || value === null || typeof value === "function") {
+      throw new TypeError(`${path}.${key} has no value; to go without that condition, leave it out`);
+    }
+    if (typeof value === "object") refuseMissing(value, `${path}.${key}`);
+  }
+}
+
 // A copy of a JSON value whose text does not depend on the order of its keys.
 function sorted(value) {
   if (value === null || typeof value !== "object") return value;
@@ -1579,6 +1589,7 @@ export function connect(urls = defaultUrl(), options = {}) {
   }
 
   async function find(type, query, { signal, timeout } = {}) {
+    refuseMissing(query?.where ?? {}, "where");
     return transport.request(`/_find${segment(type)}`, { body: stringify(query ?? {}), signal, timeout });
   }
 

@@ -1,11 +1,12 @@
 -- GET /_list/TYPE/LIST, and POST /_find/TYPE for backends.
 local admission = require "phub.app.gateway.limits.admission"
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 local failure = require "phub.app.gateway.base.failure"
 local find = require "phub.app.find"
 local input = require "phub.app.gateway.http.input"
 local json = require "phub.json"
-local missing_claims = require "phub.app.gateway.auth.missing_claims"
+local program = require "phub.internal.program"
 local query = require "phub.app.find.query"
 local registry = require "phub.app.actor.base.registry"
 local response = require "phub.app.gateway.http.response"
@@ -17,8 +18,7 @@ local lists = {}
 
 local UNREADABLE = "the list cannot be read at the moment"
 local PAGING = "after: string?, limit: integer?"
-local LACKS_CLAIM = "the list filters by the claim %s, which the token lacks. If such users may see all rows, " ..
-  "its query has to say so, as in `org = user.org or {}`"
+local HAS_NULL = "where has a null; to go without a condition, leave it out"
 
 --- The parameters of a list, followed by those for paging.
 ---@param list phub.find.list
@@ -44,15 +44,16 @@ end
 --- The plan of a query that may also have the key `count`.
 ---@param type_name string
 ---@param wanted table
----@return phub.find.plan?, phub.error?
-local function plan_of(type_name, wanted)
+---@param is_json? boolean
+---@return phub.find.plan?, phub.error?, phub.find.flaw?
+local function plan_of(type_name, wanted, is_json)
   if wanted.count ~= nil and type(wanted.count) ~= "boolean" then
     return core.refuse("invalid_argument", "count", "true or false expected")
   end
   local given = {}
   for key, value in pairs(wanted) do given[key] = value end
   given.count = nil
-  return query.plan(type_name, given)
+  return query.plan(type_name, given, is_json)
 end
 
 --- A selected value that JSON cannot hold is left out, so that one actor takes no list down.
@@ -71,9 +72,10 @@ end
 ---@param request_deadline number
 ---@param def phub.actor.definition
 ---@param wanted table  a query, and `count`
+---@param is_json? boolean
 ---@return phub.gateway.response
-local function respond(lease, request_deadline, def, wanted)
-  local plan, invalid = plan_of(def.name, wanted)
+local function respond(lease, request_deadline, def, wanted, is_json)
+  local plan, invalid = plan_of(def.name, wanted, is_json)
   if not plan then return response.bad_request(assert(invalid).message) end
   return admission.run_find(lease, function()
     local deadline, count = math.min(core.now() + (wanted.timeout or math.huge), request_deadline), nil
@@ -96,27 +98,30 @@ end
 ---@param user? phub.gateway.user
 ---@param args table<string, any>
 ---@return phub.find.query?
----@return string? claim  for whose absence the user is refused
----@return phub.error? failed_lookup  that has removed a condition
+---@return phub.find.flaw? missing  a value, for whose absence there is no query
 local function query_of(list, user, args)
-  local declared, claim, failed_lookup
-  if user then
-    local function run(claims) return list.query(claims, core.copy(args)) end
-    declared, claim, failed_lookup = missing_claims.run(run, user)
-  else
-    declared = list.query(nil, args)
-  end
-  if not declared or claim or failed_lookup then return nil, claim, failed_lookup end
+  local declared = list.query(user, args)
+  if not declared then return nil end
   local wanted = { select = {}, limit = query.DEFAULT_LIMIT, count = list.count }
   assert(type(declared) == "table", "query must return a table or nil")
   for key, value in pairs(declared) do wanted[key] = value end
-  local _, err = plan_of("", wanted)
-  local is_users_mistake = err and (err.key:find "^where%." or err.key == "where" and query.is_claim(wanted.where))
-  if err and not is_users_mistake then error(err.message, 0) end
+  local _, err, flaw = plan_of("", wanted)
+  if flaw and flaw.is_missing then return nil, flaw end
+  local is_users_mistake = flaw and flaw.field
+  if err and not is_users_mistake then
+    error(("%s: %s"):format(program.place_of(callable.to_function(list.query)), err.message), 0)
+  end
   local is_shown = not wanted.order
   for _, name in ipairs(wanted.select) do is_shown = is_shown or wanted.order == name or wanted.order == "-" .. name end
   assert(is_shown, "select must include the field of order, because cursors reveal its values")
   return wanted
+end
+
+---@param missing phub.find.flaw
+---@return phub.gateway.response
+local function refuse_missing(missing)
+  if missing.failure then return response.error(503, missing.failure.code, UNREADABLE, missing.failure) end
+  return response.forbidden(("the list filters by %s, but %s"):format(missing.field, missing.text))
 end
 
 ---@param def phub.actor.definition
@@ -143,17 +148,27 @@ function lists.get(request, config, type_name, list_name)
   local timeout = request.timeout or config.timeout
   local deadline = core.now() + timeout
   local pid = watchdog.begin_limit(request, core.now() + timeout, overdue, def)
-  local ok, wanted, claim, failed_lookup = xpcall(query_of, debug.traceback, list, request.user, args)
+  local ok, wanted, missing = xpcall(query_of, debug.traceback, list, request.user, args)
   watchdog.end_limit(pid)
   if not ok then
     core.log("error", ("gateway: the list %s of %s has failed: %s"):format(list_name, def.name, core.text(wanted)))
     return response.error(500, "list_failed", "the list has failed; the server's log has the reason", wanted)
   end
-  if claim then return response.forbidden(LACKS_CLAIM:format(claim)) end
-  if failed_lookup then return response.error(503, failed_lookup.code, UNREADABLE, failed_lookup) end
+  if missing then return refuse_missing(missing) end
   if not wanted then return response.forbidden() end
   wanted.after, wanted.limit = after, math.min(limit or math.huge, wanted.limit)
   return respond(request.lease, deadline, def, wanted)
+end
+
+--- A null member of a decoded object reads as nil, so its condition would be lost.
+---@param value any
+---@return boolean
+local function has_null(value)
+  if type(value) ~= "table" then return false end
+  for _, member in next, value do
+    if has_null(member) then return true end
+  end
+  return core.json_nulls(value) ~= nil
 end
 
 ---@param request phub.gateway.request
@@ -167,7 +182,8 @@ function lists.find(request, config, type_name)
   request.type_label = def.name
   local wanted, problem = input.object(request.body)
   if not wanted then return response.bad_request(assert(problem)) end
-  return respond(request.lease, core.now() + config.timeout, def, wanted)
+  if has_null(wanted.where) then return response.bad_request(HAS_NULL) end
+  return respond(request.lease, core.now() + config.timeout, def, wanted, true)
 end
 
 return lists

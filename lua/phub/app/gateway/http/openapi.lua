@@ -30,7 +30,8 @@ local PAGE = { type = "object", required = { "rows", "next" }, properties = {
 } }
 
 local QUERY = { type = "object", additionalProperties = false, properties = {
-  where = { type = "object", additionalProperties = ANY, description = 'Values, or ranges {"from", "below"}.' },
+  where = { type = "object", additionalProperties = ANY,
+    description = 'Values, or ranges {"from", "below"}. A null is refused.' },
   order = STRING, select = { type = "array", items = STRING }, after = STRING, min_version = SCHEMAS.integer,
   limit = { type = "integer", minimum = 1, maximum = 1000 }, timeout = SCHEMAS.number, count = SCHEMAS.boolean,
 } }

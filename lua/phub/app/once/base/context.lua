@@ -11,15 +11,11 @@ local core = require "phub.core"
 
 local contexts = {}
 
---- Gets the kind of an HTTP request or an SQL read, and a function that performs it, followed by that function's arguments.
----@alias phub.once.requests fun(kind: string, perform: function, ...): any, phub.error?
-
 ---@class phub.once.context
 ---@field kind "sender"|"reader"|"migration"|"transaction"|"view"
 ---@field subject? table  the reader or the migration, as the layer above describes it
 ---@field origin? phub.once.origin
 ---@field guard? function  through which the layer above passes the messages of the process
----@field requests? phub.once.requests  not inherited
 ---@field package pid? phub.pid
 ---@field package outer? phub.once.context
 
@@ -47,18 +43,6 @@ end
 ---@param pid? phub.pid  by default the calling process
 ---@return phub.once.context?
 function contexts.current(pid) return of_process[pid or core.self()] end
-
---- Performs an HTTP request or an SQL read, unless the context of the calling process answers it.
----@param kind string
----@param perform function
----@param ... any
----@return any
----@return phub.error?
-function contexts.perform_request(kind, perform, ...)
-  local context = of_process[core.self()]
-  if context and context.requests then return context.requests(kind, perform, ...) end
-  return perform(...)
-end
 
 --- The subject of the calling process's context, if that context is of this kind.
 ---@param kind "reader"|"migration"|"transaction"|"view"
