@@ -1,4 +1,4 @@
--- dynamic_quorum with and without forget_leavers.
+-- dynamic_quorum and the nodes that it counts.
 local command = require "spec.support.simulated_command"
 local phub = require "phub"
 local testing = require "phub.testing"
@@ -38,22 +38,32 @@ local function replace_all(cluster)
 end
 
 describe("dynamic_quorum", function()
-  it("counts leavers by default, and says how many nodes it needs", function()
-    local cluster <close> = start(nil)
+  it("is refused with a size that both sides of a partition can reach", function()
+    for _, size in ipairs { 50, 25, 0.6 } do
+      local quorum = phub.strategy.partition_tolerance.dynamic_quorum { quorum_size = size }
+      local hub, err = phub.start_link { hub_id = "h", partition_tolerance_strategy = quorum }
+      assert.is_nil(hub)
+      assert.same({ "invalid_config", "partition_tolerance_strategy.quorum_size" }, { err.code, err.key })
+      assert.matches("a percentage above 50 expected", tostring(err))
+    end
+  end)
+
+  it("counts leavers with forget_leavers = false, and says how many nodes it needs", function()
+    local cluster <close> = start(false)
     replace_all(cluster)
     local _, text = command(cluster[4], { "status" })
     assert.matches("has no quorum, with 3 of the 4 nodes", text)
   end)
 
-  it("with forget_leavers survives the replacement of all names", function()
-    local cluster <close> = start(true)
+  it("survives the replacement of all names", function()
+    local cluster <close> = start()
     assert.equal(1, count(cluster[1]))
     replace_all(cluster)
     assert.equal(2, count(cluster[4]))
   end)
 
-  it("with forget_leavers shrinks to one node and grows again, with its durable children", function()
-    local cluster <close> = start(true)
+  it("shrinks to one node and grows again, with its durable children", function()
+    local cluster <close> = start()
     assert.equal(1, count(cluster[1]))
     cluster[1]:stop()
     assert.equal(2, count(cluster[3]))
@@ -67,16 +77,16 @@ describe("dynamic_quorum", function()
     assert.equal(4, count(cluster[1]))
   end)
 
-  it("with forget_leavers still counts a node that crashes", function()
-    local cluster <close> = start(true)
+  it("still counts a node that crashes", function()
+    local cluster <close> = start()
     cluster[1]:stop()
     cluster[2]:kill()
     cluster:sleep(5000)
     assert.is_true(is_partitioned(cluster[3]))
   end)
 
-  it("with forget_leavers counts a node that leaves without a quorum", function()
-    local cluster <close> = start(true)
+  it("counts a node that leaves without a quorum", function()
+    local cluster <close> = start()
     cluster:add()
     cluster:settle()
     cluster:cut({ 1, 2 }, { 3, 4 })

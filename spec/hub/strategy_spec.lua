@@ -9,7 +9,7 @@ local kinds = {
   synchronization = { "pubsub", "gossip" },
   partition_tolerance = { "divergence", "static_quorum", "dynamic_quorum", "majority_quorum" },
 }
-local required = { static_quorum = { quorum_size = 2 }, dynamic_quorum = { quorum_size = 50 } }
+local required = { static_quorum = { quorum_size = 2 }, dynamic_quorum = { quorum_size = 50.5 } }
 
 local function start(field, strategy)
   local hub, err = phub.start_link { hub_id = "strategies", [field] = strategy }

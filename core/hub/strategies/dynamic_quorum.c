@@ -6,6 +6,8 @@
  * count the same ones, so they are told.
  *
  * With forget_leavers, a hub that has a quorum forgets a member once that has completed its leave.
+ * phub.strategy gives that option by default. Here its default stays false, because that is what
+ * the strategy means when a node of 0.10.0 announces it without the option.
  */
 #include <math.h>
 

@@ -114,13 +114,14 @@ end
 ---@param definition phub.strategy.definition
 ---@return table  a `phub.strategy`
 function builtin.define(definition)
-  local own, answers = definition.own or {}, {}
+  local own, answers, defaults = definition.own or {}, {}, definition.defaults or {}
   definition = of_core[definition.kind .. "." .. definition.name] or definition
   definition.own = own
   definition.methods = answers
   definition.defaults = definition.defaults or {}
   definition.rules = definition.rules or {}
   definition.required = definition.required or {}
+  for name, value in pairs(defaults) do definition.defaults[name] = value end
   for name, rule in pairs(own) do definition.rules[name] = rule end
   local function make(options)
     local strategy = { kind = definition.kind, name = definition.name, version = definition.version or 1,

@@ -196,7 +196,7 @@ typedef struct sim {
   unsigned weather;
   uint64_t variant; /* of what is not drawn: the seed, or with SIM_EACH the round of combinations */
   const char *chosen[PH_KINDS];              /* strategies; NULL: the default one */
-  char tolerance[64];                        /* one of them */
+  char tolerance[96];                        /* one of them */
   int copies;                                /* instances of each child that there are to be */
   bool one_active, guided, balanced, leases; /* by those strategies */
   bool start_blocks;                         /* a start function stands still */

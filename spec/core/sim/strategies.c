@@ -32,7 +32,8 @@ static void tolerance_text(const sim *s, int tolerance, char *out, size_t size) 
   int most = s->nodes / 2 + 1;
   switch (tolerance) {
   case DYNAMIC:
-    snprintf(out, size, "dynamic_quorum quorum_size=51 threshold_time=100000");
+    snprintf(out, size, "dynamic_quorum quorum_size=51 threshold_time=100000 forget_leavers=%s",
+             s->seed / 3 % 2 ? "false" : "true");
     break;
   case STATIC:
     snprintf(out, size, "static_quorum quorum_size=%d startup_confirm=true", most);

@@ -32,7 +32,7 @@ local function quorum_of(plan)
   local options = {
     static_quorum = { quorum_size = plan.min_members },
     majority_quorum = { initial_cluster_size = plan.min_members, forget_leavers = true },
-    dynamic_quorum = { quorum_size = 25 },
+    dynamic_quorum = { quorum_size = 51 },
   }
   return plan.quorum and phub.strategy.partition_tolerance[plan.quorum](options[plan.quorum]) or nil
 end
