@@ -274,6 +274,7 @@ struct ph__target {
   ph__node *node;       /* whom it leads to, if known */
   ph__link *link;       /* the dial or handshake under way */
   uint64_t answered_by; /* ph__node.hash of the last node that answered there; 0: none */
+  uint64_t dialled_at;  /* when `text` was last dialled */
   uint64_t due;
   uint64_t delay; /* the next one, ms */
   uint32_t fails;
@@ -594,6 +595,8 @@ void ph__target_scan(ph_cluster *c, uint64_t now);
 void ph__dial_members(ph_cluster *c);
 /* If the node is being redialled: dials it now, and then at the shortest interval again. */
 void ph__reset_backoff(ph__node *node);
+/* A node has left the view, and may be behind a target of `join` that has been resting. */
+void ph__dial_joins(ph_cluster *c);
 void ph__target_free(ph__target *t);
 /* Answers and frees a request, which is in no list. err 0: it has reached the node of that name. */
 void ph__request_answer(ph_cluster *c, ph__request *r, int err, const char *name, size_t n);

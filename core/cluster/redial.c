@@ -6,6 +6,7 @@
 
 enum { HEARD_TRIES = 6, DIALS_FULL = 50, DYING_DELAY = 10, DYING_TRIES = 6, LASTING_TRIES = 4 };
 enum { JOIN_TRIES = 5 };      /* at the shortest interval: nodes often start together */
+enum { JOIN_EVERY = 2000 };   /* ms; see limit_wait */
 enum { DIAL_MOST = 3600000 }; /* ms; a request that waits for longer gets further dials */
 
 /* ---- targets ---- */
@@ -206,13 +207,29 @@ bool ph_cluster_is_at(ph_cluster *c, const char *target, const char *name, size_
 
 /* ---- failure and the next try ---- */
 
+/* A seed may have nobody in its own `join`. If it returns without its data, it must be found before
+ * it founds a second cluster (ph_node.found_by). After a dial that has timed out, the pause only
+ * lets other targets have their turn. */
+static void limit_wait(ph__target *t) {
+  ph_cluster *c = t->c;
+  uint64_t latest = t->dialled_at + PH_MS(JOIN_EVERY);
+  if (t->due <= latest) return;
+  latest -= ph_random64(&c->env) % PH_MS(JOIN_EVERY / 4);
+  uint64_t earliest = c->seen + PH_MS(2 * DIALS_FULL);
+  if (latest < earliest) latest = earliest;
+  if (latest < t->due) t->due = latest;
+}
+
 static void wait_longer(ph__target *t, int err) {
   ph_cluster *c = t->c;
-  if (err == PH_ECOOKIE || err == PH_EVERSION) t->delay = PH__REDIAL_MAX;
+  bool is_foreign = err == PH_ECOOKIE || err == PH_EVERSION;
+  bool is_absent = !is_foreign && err != PH_ECONFLICT && err != PH_ETLS;
+  if (is_foreign) t->delay = PH__REDIAL_MAX;
   uint64_t delay = PH_MS(t->delay);
   if (!(t->why & PH__JOIN) || t->fails > JOIN_TRIES)
     t->delay = ph_backoff_slowly(t->delay, PH__REDIAL_MAX);
   t->due = c->seen + delay + ph_random64(&c->env) % (delay / 4);
+  if ((t->why & PH__JOIN) && is_absent) limit_wait(t);
   ph__want(c, t->due);
 }
 
@@ -389,6 +406,7 @@ static void dial(ph__target *t) {
   t->has_skipped = false;
   t->due = PH_NEVER;
   const char *text = t->by_address ? t->node->address : t->by_name ? t->node->name : t->text;
+  if (text == t->text) t->dialled_at = c->seen;
   bool requires_tls = t->requires_tls;
   t->requires_tls = false; /* another node may have the address later */
   ph_conn *conn = NULL;
@@ -411,6 +429,16 @@ void ph__dial_members(ph_cluster *c) {
   PH_EACH(ph__target, t, &c->targets, in_all) {
     if (!t->node || !t->node->in_view || t->node->link || t->node->leaver) continue;
     hurry(t);
+  }
+}
+
+void ph__dial_joins(ph_cluster *c) {
+  uint64_t soon = c->seen + PH_MS(PH__REDIAL_MIN);
+  PH_EACH(ph__target, t, &c->targets, in_all) {
+    bool rests = t->why == PH__JOIN && !t->link && t->fails == 0;
+    if (!rests || t->due <= soon) continue;
+    t->due = soon;
+    ph__want(c, soon);
   }
 }
 

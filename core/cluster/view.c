@@ -119,6 +119,7 @@ static void look(ph__node *node, bool hold) {
   if (was && !node->in_view) {
     node->state_due = c->seen + 10 * c->timeout;
     ph__lost_from_view(node);
+    ph__dial_joins(c);
     if (node->refused) ph__state_forget(node); /* who did not answer may still say to link it */
   }
   bool has_returned = !was && node->in_view;

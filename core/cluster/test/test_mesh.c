@@ -171,6 +171,32 @@ static void a_seed_that_returns(void **state) {
   sim_end(&s);
 }
 
+/* However it has gone, for however long, and whether `join` has its address or a name in DNS. */
+static void a_seed_that_returns_is_dialled_within_two_seconds(void **state) {
+  (void)state;
+  enum { CRASHES, LEAVES, IS_CUT_OFF, WAYS };
+  for (int round = 0; round < 2 * WAYS * 12; round++) {
+    sim s;
+    int at = 0, way = round / 2 % WAYS;
+    const char *entry = round % 2 ? "seed:1" : "mem:0";
+    sim_init(&s, (uint64_t)round);
+    for (int i = 0; i < 2; i++) sim_add(&s);
+    assert_int_equal(ph_memnet_name(s.net, "seed", &at, 1), 0);
+    assert_int_equal(sim_command(&s, 1, PH_CMD_JOIN, 0, 0, entry, strlen(entry)), 0);
+    assert_true(sim_until(&s, sim_mesh, 1000));
+    sim_ms(&s, 1000 + te_below(&s.te, 12000));
+    if (way == LEAVES) assert_int_equal(sim_command(&s, 0, PH_CMD_LEAVE, 0, 0, NULL, 0), 0);
+    sim_cut(&s, 0, 1, way == IS_CUT_OFF);
+    sim_ms(&s, 100);
+    sim_crash(&s, 0);
+    sim_ms(&s, (way == IS_CUT_OFF ? 10000 : 100) + te_below(&s.te, 30000));
+    sim_cut(&s, 0, 1, false);
+    sim_restart(&s, 0, "n0@sim", 1000);
+    assert_true(sim_until(&s, sim_mesh, 2100));
+    sim_end(&s);
+  }
+}
+
 /* Its name in DNS leads to another host by then. */
 static void a_seed_that_moves(void **state) {
   (void)state;
@@ -784,6 +810,7 @@ int main(void) {
       cmocka_unit_test(join_of_oneself_rests),
       cmocka_unit_test(one_name_leads_to_all),
       cmocka_unit_test(a_seed_that_returns),
+      cmocka_unit_test(a_seed_that_returns_is_dialled_within_two_seconds),
       cmocka_unit_test(a_seed_that_moves),
       cmocka_unit_test(join_leaves_the_disconnected_alone),
       cmocka_unit_test(break_resets_the_link),
