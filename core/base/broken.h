@@ -312,6 +312,8 @@
   X(TOPIC_LEAVERS, "a fed relay does not list nodes that have left", "messages arrive twice") \
   X(LEAVERS_VOTES, "the quorum depends on leavers until their children have gone", \
     "the quorum is lost for good") \
+  X(STARTS_ALONE, "a starting hub counts only the nodes that it has met", \
+    "a restarted node runs all children behind a partition") \
   X(LIVE_RIVAL, "an observer takes a cluster for the rival of one that has ended", \
     "the observer refuses the only cluster") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \

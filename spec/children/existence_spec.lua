@@ -75,7 +75,7 @@ describe("with a quorum, a live durable child is not denied", function()
       cluster[node]:start()
       for _ = 1, 2 do
         assert.equal("", cluster[node]:run(denials, "first"))
-        assert.equal("timeout", cluster[node]:run(export))
+        assert.equal(node == OBSERVER and "timeout" or "partitioned", cluster[node]:run(export))
         cluster:sleep(20000)
       end
       cluster:heal()

@@ -89,6 +89,7 @@ typedef struct ph_hub_config { /* times in ms */
   const ph_strategy *own[PH_KINDS];
   bool observes;         /* it runs no children, and has no say: members/members.h */
   bool waives_leases;    /* `leases = false`: see quorum/waiver.c */
+  bool has_vote_count;   /* `initial_cluster_size` is given, so its default of 1 is no guess */
   uint32_t max_restarts; /* dsup_* */
   uint64_t max_seconds;
   bool restart_all; /* dsup_limit_action */

@@ -8,6 +8,8 @@
 
 #define FAR (PH_NEVER - 1) /* when a timer with nothing to do is due */
 
+enum { JOIN_POLL_MS = 250 }; /* The answer of a target of `join` causes no turn by itself. */
+
 /* ---- Turns */
 
 /* Something could not be stored or sent for lack of memory: the links are reset, and both sides
@@ -155,6 +157,7 @@ static void turn(ph_timer *t) {
   next = earlier(next, earlier(h->moves.hold_until, h->quorum.ask_at));
   next = earlier(next, ph__batch_due(h));
   if (h->quorum.warn_at) next = earlier(next, h->quorum.warn_at);
+  if (ph__lacks_cluster(h)) next = earlier(next, ph_due(h->env, JOIN_POLL_MS));
   next = earlier(next, earlier(h->placement.doubt_at, review_at));
   next = earlier(next, earlier(steady_at, ph__seals_look(h)));
   if (next < FAR && !h->turns.kicked) ph__arm(h, t, next);

@@ -11,6 +11,7 @@
 #include "hub/internal.h"
 
 enum { POLL_MS = 100 };
+enum { SEARCH_MS = 1000 }; /* for the first answers of the targets of `join` */
 
 int ph__quorum_begin(ph_hub *h) {
   const ph_hub_config *c = &h->cfg;
@@ -33,6 +34,41 @@ void ph__partition_when_free(ph_hub *h) {
 
 bool ph__awaits_leases(const ph_hub *h) {
   return ph__partitioned(&h->self) ? h->quorum.ask_at != PH_NEVER : h->quorum.free_at != 0;
+}
+
+/* A member announces its view, and so whether it is partitioned, before it enters this one. That of
+ * a sealed member may be outdated. */
+static bool has_member_with_quorum(const ph_hub *h) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED && !ph__left_out(m) && !ph__partitioned(m)) return true;
+  return false;
+}
+
+bool ph__has_found_cluster(ph_hub *h) {
+  if (h->quorum.startup == PH_STARTUP_OVER || PH_BROKEN(STARTS_ALONE)) return true;
+  if (has_member_with_quorum(h) || ph__reaches_join_majority(h, 0)) return true;
+  (void)ph_node_all_joined(h->node); /* probes all targets, since any may be this node */
+  bool is_early = !h->view.settled || ph_now(h->env) < h->born + PH_MS(SEARCH_MS);
+  h->quorum.startup = is_early ? PH_STARTUP_SEEKS : PH_STARTUP_LACKS;
+  return false;
+}
+
+bool ph__lacks_cluster(const ph_hub *h) {
+  return h->quorum.startup == PH_STARTUP_SEEKS || h->quorum.startup == PH_STARTUP_LACKS;
+}
+
+/* Asks the strategy. A node that has yet to start does not know its `join` list, so a quorum proves
+ * nothing until then. */
+static bool ask_strategy(ph_hub *h) {
+  ph_quorum *q = &h->quorum;
+  const ph_nodeent *node = h->self.node;
+  if (q->startup != PH_STARTUP_OVER) q->startup = PH_STARTUP_UNASKED;
+  bool may = ph__partition_tolerance(h)->may_run(ph__self(h, PH_PARTITION_TOLERANCE), h);
+  if (may && !ph_is_no_name(node->name, node->name_len)) q->startup = PH_STARTUP_OVER;
+  /* Requests were accepted while the hub was seeking. */
+  bool is_refusing = !may && ph__partitioned(&h->self) && q->startup != PH_STARTUP_SEEKS;
+  if (is_refusing && q->startup != PH_STARTUP_OVER) ph__ops_over(h, PH_EPARTITIONED);
+  return may;
 }
 
 /* There is a quorum. Have children waited for lost nodes, and can begin by now? */
@@ -123,7 +159,7 @@ bool ph__partition_look(ph_hub *h) {
   /* A hub that lacks a strategy gives its children away. If it is to end, it may have to give its
    * vote away, too. */
   bool asks = !h->rules.mismatch || h->life.stops;
-  bool may = (asks && t->may_run(ph__self(h, PH_PARTITION_TOLERANCE), h)) || h->rules.mismatch;
+  bool may = (asks && ask_strategy(h)) || h->rules.mismatch;
   bool lacks_database = ph_hub_is_cut_off(h) && !ph__observes(h);
   if (lacks_database) may = false;
   tell_deadline(h, may);

@@ -26,8 +26,17 @@ typedef struct ph_waiver { /* see waiver.c */
   ph_fence stored; /* for the last change of `grants` */
 } ph_waiver;
 
+/* Has a starting hub found its cluster? See ph__has_found_cluster. */
+typedef enum ph_startup {
+  PH_STARTUP_UNASKED, /* the strategy has not asked, or the answer was yes, in the last look */
+  PH_STARTUP_SEEKS,   /* the answer is no, but others may be about to answer: requests wait */
+  PH_STARTUP_LACKS,   /* the answer is no: requests are refused */
+  PH_STARTUP_OVER     /* it has had a quorum on a started node. This step is final */
+} ph_startup;
+
 typedef struct ph_quorum { /* times in ns */
   ph_waiver waiver;
+  ph_startup startup;
   /* When the partition tolerance strategy is asked again. Without a quorum, PH_NEVER: too few nodes
    * are in view. Else it comes with their leases. */
   uint64_t ask_at;
@@ -54,6 +63,11 @@ void ph__quorum_end(ph_hub *h);
 bool ph__partition_look(ph_hub *h) PH_MUST_CHECK; /* true: it is partitioned, or no longer */
 void ph__partition_when_free(ph_hub *h);          /* renews free_at */
 bool ph__awaits_leases(const ph_hub *h); /* for those of other nodes to arrive, or to end */
+/* For the `may_run` of strategies that count only the nodes which the hub has met. After a restart
+ * these are none, so the hub would be a quorum of one behind any partition. True once it has met a
+ * member with a quorum, or a majority of itself and the targets of `join`. */
+bool ph__has_found_cluster(ph_hub *h);
+bool ph__lacks_cluster(const ph_hub *h); /* the last answer of that was false */
 int ph__partition_node(ph_hub *h, ph_member *m, bool up) PH_MUST_CHECK;
 void ph__partition_again(ph_hub *h, ph_member *m);
 /* May children run, as far as the strategy says that one of the host's consults? */

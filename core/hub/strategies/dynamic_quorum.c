@@ -133,7 +133,7 @@ static bool may_run(void *self, ph_hub *h) {
   s->lacks = 100 * here < s->quorum_size * all;
   /* Others that have just forgotten a node must come to the same answer. */
   if (s->lacks && had && tell(s, h, NULL)) ph__oom(h);
-  return !s->lacks;
+  return ph__has_found_cluster(h) && !s->lacks;
 }
 
 /* The quorum follows the size of the cluster, and so does the roster, down to three members.

@@ -77,7 +77,7 @@ static int begin(void *self, ph_hub *h) {
     x->gone = true;
     x->at = TOLD;
   }
-  s->partitioned = ph__partitioned(&h->self);
+  s->partitioned = ph__partitioned(&h->self) && h->quorum.startup != PH_STARTUP_SEEKS;
   s->news = true;
   return 0;
 }
@@ -114,9 +114,11 @@ static void tell(toggled *s, ph_hub *h) {
 static bool may_run(void *self, ph_hub *h) {
   toggled *s = self;
   if (s->news) tell(s, h);
+  bool has_quorum = ph__partition_consulted(h);
+  if (h->quorum.startup == PH_STARTUP_SEEKS) return false; /* That is no answer yet. */
   /* What it consults may have another answer without a change of the nodes: then it hears of this
    * one. */
-  if (ph__partition_consulted(h) == s->lacks) {
+  if (has_quorum == s->lacks) {
     s->lacks = !s->lacks;
     toggle(s, h, h->self.node->name, s->lacks);
   }

@@ -353,6 +353,12 @@ static int reset(void *self, ph_hub *h, uint64_t size) {
 
 /* ---- The table */
 
+/* True if nothing says how large the cluster is: no size was given, and no node has had a vote.
+ * The hub must not take the only place then, or its file would let the next run go on alone. */
+static bool lacks_size(const majority_quorum *s, const ph_hub *h) {
+  return s->votes.places <= 1 && !h->cfg.has_vote_count && ph_index_count(&s->votes.names) == 0;
+}
+
 static bool may_run(void *self, ph_hub *h) {
   majority_quorum *s = self;
   if (s->unkept || ph_now(h->env) >= s->keep_at) keep(s, h);
@@ -362,6 +368,7 @@ static bool may_run(void *self, ph_hub *h) {
     h->quorum.ask_at = ph_now(h->env);
     return false;
   }
+  if (lacks_size(s, h) && !ph__has_found_cluster(h)) return false;
   bool holds = ph__leases_hold(h, &s->leases, (size_t)ph__votes_needed(&s->votes));
   if (holds) change(s, h);
   return holds;

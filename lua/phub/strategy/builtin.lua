@@ -63,6 +63,7 @@ local rule_of = {
 local function default_of(option)
   local value = option.default
   if option.name == "handover" then return nil end -- each module decides, by its callbacks
+  if option.name == "initial_cluster_size" then return nil end -- without it, `join` decides
   if option.type == "boolean" then return value ~= 0 end
   if option.type == "word" then return option.words[value + 1] end
   if option.type == "number" and value == math.huge then return nil end

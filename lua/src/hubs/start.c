@@ -49,7 +49,9 @@ static void read_config(lua_State *L, int idx, ph_hub_config *c) {
   c->observes = !lua_toboolean(L, -1);
   lua_getfield(L, idx, "waives_leases");
   c->waives_leases = lua_toboolean(L, -1);
-  lua_pop(L, 3);
+  lua_getfield(L, idx, "has_vote_count");
+  c->has_vote_count = lua_toboolean(L, -1);
+  lua_pop(L, 4);
   c->shutdown_timeout = field_ms(L, idx, "dsup_shutdown_timeout");
   c->max_concurrent_starts = field_count(L, idx, "max_concurrent_starts");
   c->founding_timeout = field_ms(L, idx, "founding_timeout");

@@ -92,6 +92,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_RETIRED] = TEST(WIRE, a_retired_incarnation_is_another_requester),
     [PH_BREAK_TERMINATES] = HISTORIES(SIM_LEAVES, 50),
     [PH_BREAK_HANDED_OVER] = HISTORIES(SIM_STATES | SIM_LEAVES, 50),
+    [PH_BREAK_STARTS_ALONE] = TEST(RESTARTS, nodes_that_restart_behind_a_partition_run_nothing),
     [PH_BREAK_LEAVERS_VOTES] = TEST(VOTES, leavers_that_time_out_with_children_leave_a_quorum),
     [PH_BREAK_NO_ANSWER] = TEST(NO_PLACE, a_leaver_whose_strategy_fails_passes_its_states_on),
     [PH_BREAK_NOWHERE] = TEST(NO_PLACE, a_leaver_starts_no_child_where_its_strategy_allows_none),

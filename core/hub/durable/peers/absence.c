@@ -36,15 +36,9 @@ static size_t count_excused_targets(const ph_hub *h) {
   return h->durable.roster.number ? 0 : ph_node_lost_targets(h->node);
 }
 
-/* A target that has left gracefully or is forgotten is neither reached nor silent. */
 static bool reaches_own_targets(const ph_hub *h) {
   if (ignores_targets(h) || PH_BROKEN(OWN_SEEDS)) return true;
-  if (!ph_node_silent_target(h->node, 0)) return true;
-  size_t reached = 1;
-  PH_EACH(const ph_member, m, &h->members.all, all)
-    reached += m != &h->self && m->phase == PH_INCLUDED && ph_node_joins(h->node, m->node);
-  size_t most_silent = reached - 1 + count_excused_targets(h);
-  return !ph_node_silent_target(h->node, most_silent);
+  return ph__reaches_join_majority(h, count_excused_targets(h));
 }
 
 static const ph_bytes *unreached_by_other(const ph_hub *h, const ph_peer *p) {

@@ -273,6 +273,34 @@ static void no_lease_is_granted_while_the_storage_denies_it(void **state) {
   hs_free(s);
 }
 
+/* The hub starts after its node has got its `join` list, as in a program. */
+static void restart_joining_all(hs *s, int node) {
+  hs_restart(s, node);
+  hs_hub_free(s, node);
+  for (int other = 0; other < s->count; other++)
+    if (other != node) hs_join(s, node, other);
+  hs_hub(s, node);
+}
+
+static void nodes_that_restart_behind_a_partition_run_nothing(void **state) {
+  (void)state;
+  static const char *const strategies[] = {"dynamic_quorum quorum_size=51", "majority_quorum"};
+  for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
+    hs *s = sides_begin(20, 5, strategies[i]);
+    hs_ms(s, 3 * SETTLE_MS);
+    s->has_join_lists = true;
+    sides_cut(s, 3, true);
+    for (int node = 0; node < 2; node++) hs_crash(s, node);
+    for (int node = 0; node < 2; node++) restart_joining_all(s, node);
+    hs_ms(s, 3 * SETTLE_MS);
+    for (int node = 0; node < 2; node++) sides_refuse(s, node);
+    sides_expect(s, 28);
+    sides_cut(s, 3, false);
+    sides_rest(s, 31);
+    hs_free(s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(new_children_start_during_a_rolling_restart),
@@ -286,6 +314,7 @@ int main(void) {
       cmocka_unit_test(a_rolling_restart_changes_the_option),
       cmocka_unit_test(a_waiving_node_waits_for_the_leases_of_its_last_run),
       cmocka_unit_test(no_lease_is_granted_while_the_storage_denies_it),
+      cmocka_unit_test(nodes_that_restart_behind_a_partition_run_nothing),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

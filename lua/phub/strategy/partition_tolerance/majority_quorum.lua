@@ -4,7 +4,7 @@ local schema = require "phub.internal.schema"
 local builtin = require "phub.strategy.builtin"
 
 ---@class phub.strategy.majority_quorum.options
----@field initial_cluster_size? integer  default 1
+---@field initial_cluster_size? integer  without it, a starting node needs a majority of `join`
 ---@field track_max_size? boolean  further nodes get a vote, default true
 ---@field file? string  where this node keeps the list of votes
 ---@field forget_leavers? boolean  nodes that leave gracefully do not count as lost, default false
