@@ -314,6 +314,8 @@
     "the quorum is lost for good") \
   X(STARTS_ALONE, "a starting hub counts only the nodes that it has met", \
     "a restarted node runs all children behind a partition") \
+  X(SEED_WAITS, "a node founds a cluster alone before others can have dialled it", \
+    "an acknowledged write is dropped") \
   X(LIVE_RIVAL, "an observer takes a cluster for the rival of one that has ended", \
     "the observer refuses the only cluster") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \

@@ -89,6 +89,7 @@ typedef struct ph_node {
   uint64_t *joins;    /* requests of ph_node_joining without an answer */
   size_t join_count, join_cap;
   uint64_t leave_due; /* when the shutdown time of the hubs that have left is over, ns */
+  uint64_t found_by;  /* nodes that have this one in `join` have dialled it by then, ns */
   ph_seal seal;       /* may the hubs act? */
   bool missed;        /* there was once no memory for a node that came up */
   uint64_t renew;     /* the incarnation that this node is yet to take; 0: none */

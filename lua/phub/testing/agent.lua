@@ -53,9 +53,10 @@ return function(log, halt)
   end
 
   --- Returns what has gone wrong, or nil.
-  function agent.start(options)
+  function agent.start(options, joins_all)
     local ok, err = phub.node.start(options)
     if not ok then return tostring(err) end
+    if joins_all then core.node_knows_all() end
   end
 
   --- Runs a function as a process; `take` has its results once that has ended.

@@ -91,11 +91,11 @@ return function(native, seed)
   agent.allow_files = allow_files
   function agent.install(module, ...) require(module)(agent, native, ...) end
   local start = agent.start
-  function agent.start(options)
+  function agent.start(options, joins_all)
     for _, name in ipairs { "tls", "status" } do
       if options[name] then return name .. " is not simulated: see testing.cluster { real = true }" end
     end
-    return start(options)
+    return start(options, joins_all)
   end
   return agent
 end

@@ -146,6 +146,12 @@ static int node_joins(lua_State *L) {
   return 1;
 }
 
+/* For test clusters: `join` names all other nodes, so none of them has yet to find this one. */
+static int node_knows_all(lua_State *L) {
+  lph_get(L)->node->found_by = 0;
+  return 0;
+}
+
 /* ---- what there is ---- */
 
 static int node_self(lua_State *L) {
@@ -386,6 +392,7 @@ static const luaL_Reg functions[] = {{"node_start", node_start},
                                      {"node_started", node_started},
                                      {"node_join", node_join},
                                      {"node_joins", node_joins},
+                                     {"node_knows_all", node_knows_all},
                                      {"node_self", node_self},
                                      {"node_address", node_address},
                                      {"node_list", node_list},

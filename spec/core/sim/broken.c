@@ -195,6 +195,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
         TEST(MAJORITY, forgetting_a_node_during_a_partition_brings_no_stopped_child_back),
     [PH_BREAK_SILENT_TARGETS] =
         TEST(FOUNDING, a_node_that_restarts_while_it_is_cut_off_founds_no_cluster),
+    [PH_BREAK_SEED_WAITS] = TEST(FOUNDING, an_empty_seed_waits_for_the_nodes_that_join_it),
     [PH_BREAK_OWN_SEEDS] = TEST(FOUNDING, nodes_outside_the_join_list_make_no_majority),
     [PH_BREAK_LOST_MEMBERS] =
         TEST(FOUNDING, of_a_partition_only_the_majority_founds_whatever_the_founding_size),

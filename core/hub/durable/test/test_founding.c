@@ -38,6 +38,27 @@ static void an_empty_node_waits_for_the_nodes_that_it_is_to_join(void **state) {
   sc_free(s);
 }
 
+static void an_empty_seed_waits_for_the_nodes_that_join_it(void **state) {
+  (void)state;
+  hs_call c;
+  sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
+  s->seeds = "2";
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 5);
+  sc_crash(s, "2");
+  hs_disk_wipe(&s->w->n[2].disk);
+  sc_partition(s, "01|2");
+  sc_restart(s, "2");
+  s->w->n[2].node.found_by = ph_due(&s->w->n[2].env, 3000);
+  increment_on_demand(s, 2, &c);
+  hs_ms(s->w, 2000);
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_false(c.busy);
+  assert_int_equal(c.result, 6);
+  sc_free(s);
+}
+
 static void two_halves_that_are_both_quorums_found_no_clusters(void **state) {
   (void)state;
   hs_call calls[2];
@@ -459,6 +480,7 @@ static void a_provisional_cluster_gives_way_also_to_that_of_a_former_member(void
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_node_that_is_lost_before_the_hubs_have_met_has_not_answered),
+      cmocka_unit_test(an_empty_seed_waits_for_the_nodes_that_join_it),
       cmocka_unit_test(two_halves_that_are_both_quorums_found_no_clusters),
       cmocka_unit_test(an_empty_node_waits_for_the_nodes_that_it_is_to_join),
       cmocka_unit_test(a_cluster_founded_by_timeout_gives_way_and_keeps_its_state),
