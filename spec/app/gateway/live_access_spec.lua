@@ -1,6 +1,5 @@
 -- `allow` with the state, and its repeated checks for open watches.
 local gateway = require "spec.app.support.gateway"
-local json = require "phub.json"
 local live = require "spec.app.support.live"
 local phub = require "phub"
 local websocket = require "spec.app.support.websocket"
@@ -202,14 +201,12 @@ describe("a real gateway", function()
 end)
 
 describe("a view that calls another actor", function()
-  it("gets one warning, and only in development", function()
-    for rehearse, count in pairs { [true] = 1, [false] = 0 } do
-      local cluster <close> = live.cluster { nodes = 1, rehearse = rehearse }
-      call(cluster[1], "summary", "open")
-      assert.is_true(cluster[1]:watch { actor = "summary/a", backend = true }:next().view)
-      assert.is_true(cluster[1]:request { path = "/summary/a", backend = true }.json)
-      assert.equal(200, cluster[1]:request { path = "/ticket/a/mine", user = "ann" }.status)
-      assert.equal(count, select(2, json.encode(cluster:log()):gsub("calls another actor", "")))
-    end
+  it("fails in a watch, with its line in the log, and works in a single request", function()
+    local cluster <close> = live.cluster { nodes = 1 }
+    call(cluster[1], "summary", "open")
+    assert.equal("view_failed", cluster[1]:watch { actor = "summary/a", backend = true }:next().error.code)
+    assert.matches("live_app.lua:%d+: a watched view cannot call an actor.*watch both actors", cluster:log())
+    assert.is_true(cluster[1]:request { path = "/summary/a", backend = true }.json)
+    assert.equal(200, cluster[1]:request { path = "/ticket/a/mine", user = "ann" }.status)
   end)
 end)

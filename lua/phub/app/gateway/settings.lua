@@ -154,7 +154,7 @@ function settings.configure(options)
   config.liveness = liveness.new(config.client_heartbeat, config.client_timeout)
   config.socket_liveness = liveness.pings_only(config.client_timeout)
   config.is_dev, config.is_local = options.dev == true, options.dev or not forms
-  if config.is_dev or once.has_rehearsals() then view.warn_of_calls() end
+  if config.is_dev or once.has_rehearsals() then view.warn_of_finds() end
   if config.is_local and not access.is_loopback(config.listen) then
     if config.is_dev then return core.refuse("invalid_option", "listen", "development mode serves only loopback") end
     return core.refuse("invalid_option", "listen", "an address other than loopback needs a secret in " .. VARIABLE)

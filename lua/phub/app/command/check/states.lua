@@ -4,6 +4,7 @@ local causes = require "phub.app.command.check.causes"
 local core = require "phub.core"
 local effects = require "phub.app.command.check.effects"
 local json = require "phub.json"
+local once = require "phub.app.once"
 local program = require "phub.internal.program"
 local refusals = require "phub.app.command.check.refusals"
 local sandbox = require "phub.app.command.check.sandbox"
@@ -153,6 +154,14 @@ end
 -- A view gets no user, as for a backend. One that needs a user gets a made-up one, whose failure proves nothing.
 local function check_view(found, def, id, name, state)
   found:tally "views"
+  local _ <close> = once.enter { kind = "sender", guard = function(send, ...)
+    found:add(nil, {
+      severity = "warning", kind = "raising_line", type = def.name, place = program.place() or def.place,
+      text = "a view that calls an actor fails in a watch",
+      advice = "Watch both actors, or let the other one cast its changes to this one.",
+    })
+    return send(...)
+  end }
   local ok, failure = attempt(render, def, state)
   if ok then return end
   local works_for_user, user_failure = attempt(render, def, state, { sub = name })

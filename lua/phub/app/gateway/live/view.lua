@@ -22,20 +22,20 @@ local FAILED_JSON = assert(json.encode(FAILED.error))
 local SHARING_TRIALS = 32 -- results of one state that are compared although none has been equal to another
 local SEED = core.once_random()
 local WEAK = { __mode = "v" }
-local CALLS = "the view of %s calls another actor, but a watch shows that actor's changes only when its own actor " ..
-  "changes too. Watch both actors, or let the other one cast its changes to this one"
+local CALLS = "%s: a watched view cannot call an actor, because only a change of its own actor runs it again: watch " ..
+  "both actors, or let the other one cast its changes to this one"
 local FINDS = "%s is watched and runs a find or a count, but an open watch shows a new result only when its own " ..
   "actor changes. Let the other actors cast their changes to this one, or fetch the result when you need it"
 
-local warns_of_calls = false
+local warns_of_finds = false
 
---- For development. Finds count as calls.
-function view.warn_of_calls() warns_of_calls = true end
+--- For development.
+function view.warn_of_finds() warns_of_finds = true end
 
 ---@param subject string  the view or the reader
 ---@param place string?  of the find
 function view.warn_of_find(subject, place)
-  if warns_of_calls then program.warn_once(place, FINDS:format(subject)) end
+  if warns_of_finds then program.warn_once(place, FINDS:format(subject)) end
 end
 
 ---@param def phub.actor.definition
@@ -45,13 +45,10 @@ local function watch_for_finds(def)
 end
 
 ---@param def phub.actor.definition
----@param name string
 ---@return phub.once.context  to be closed after the view
-local function watch_for_calls(def, name)
-  local function guard(send, callee, spec, message, options)
-    local goes_stale = not options.cast and spec.id ~= def.name .. ":" .. name
-    if goes_stale then program.warn_once(program.place(), CALLS:format(def.name)) end
-    return send(callee, spec, message, options)
+local function forbid_calls(def)
+  local function guard()
+    error(core.error("invalid_argument", CALLS:format(program.place() or program.place_of(def.view))), 0)
   end
   return once.enter { kind = "sender", guard = guard }
 end
@@ -110,7 +107,6 @@ local function render(caller, def, name, packed, deadline)
   end
   if denial then return nil, denial end
   if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
-  local _ <close> = warns_of_calls and watch_for_calls(def, name) or nil
   local pid = watchdog.begin_limit(caller, deadline, overdue, def)
   local ok, value = once.call_view(def.view, debug.traceback, state, caller.user)
   watchdog.end_limit(pid)
@@ -221,8 +217,8 @@ function view.event(source, snapshot, state, user, format)
   if not shared.takes_user then user = nil end
   local event = not user and shared.by_result[true] ---@type phub.gateway.event|false
   if event then return event end
-  local _ <close> = warns_of_calls and watch_for_calls(def, source.name) or nil
-  local _ <close> = warns_of_calls and watch_for_finds(def) or nil
+  local _ <close> = forbid_calls(def)
+  local _ <close> = warns_of_finds and watch_for_finds(def) or nil
   local ok, value = once.call_view(def.view, debug.traceback, state, user)
   local result = not user or ok and shared.credit > 0 and core.state_pack(value)
   event = result and shared.by_result[result]
