@@ -102,25 +102,10 @@ describe("a task", function()
   end)
 end)
 
-describe("a timer", function()
-  it("with arguments fails a method that deletes the actor, unless postponed, cancelled or a loop", function()
-    local cluster <close>, call = start {
-      open = function() actor.after(60000, "tick", 500) end,
-      close = function(_, method, cancels)
-        actor.after(60000, method, 500)
-        if cancels then actor.cancel(method, 500) end
-        actor.delete()
-      end,
-    }
-    assert(call "open" and call("close", "tick") and call("close", "tick", true) and call("close", "close"))
-    assert.equal(0, count_warnings(cluster))
-    local _, err = call("close", "tick")
-    assert.matches("traps_spec.lua:%d+: club:close sets a timer for tick and deletes its actor", tostring(err))
-  end)
-
-  it("that a deletion drops gets only a warning where an error would suspend the actor", function()
+describe("a timer that a method sets before it deletes its actor", function()
+  it("just ends, in a call, in a timer and after an effect", function()
     local function close()
-      actor.after(60000, "tick", 500)
+      actor.after(60000, "ring", 500)
       actor.delete()
     end
     local cluster <close>, call = start {
@@ -130,10 +115,15 @@ describe("a timer", function()
         actor.step("pay", function() end)
         close()
       end,
+      ring = function(self) self.has_rung = true end,
+      get = function(self) return self.has_rung or false end,
     }
-    assert(call "pay_and_close" and call "close_later")
-    cluster:sleep(1000)
-    assert.same({ true, 2 }, { call "tick", count_warnings(cluster) })
+    for _, method in ipairs { "close", "close_later", "pay_and_close" } do
+      assert.is_true(call(method))
+      cluster:sleep(120000)
+      assert.is_false(call "get")
+    end
+    assert.equal(0, count_warnings(cluster))
   end)
 end)
 

@@ -5,7 +5,7 @@ local folders = require "spec.support.folders"
 local testing = require "phub.testing"
 
 local APP = [==[
-local phub, Shop = require "phub", actor("shop", { reads = { "peek" } })
+local phub, Shop = require "phub", actor("shop", { reads = { "peek" }, defaults = { coupon = 10, is_vip = false } })
 local URL = "https://mail.test/"
 function Shop:follow()
   --[[ end end ]] local text = "end \" end" .. [=[ topic.subscribe "a" ]=]
@@ -45,6 +45,53 @@ function Shop:mail(headers)
     http.request { url = URL, body = "", headers = headers }
   end)
   actor.step("mail", function() process.spawn(function() http.request { url = URL, body = "" } end) end)
+end
+function Shop:redeem()
+  self.is_vip = nil
+  self.note = nil
+  self.coupon = nil -- raises
+end
+function Shop:plan(is_late)
+  actor.every({ cron = "0 9 * * *" }, "bill")
+  actor.every({ cron = "0 17 * * *" }, "bill") -- raises
+  actor.every(1000, "bill", 1)
+  actor.every(1000, "bill", 1)
+  if is_late then actor.every(2000, "mail") else actor.every(3000, "mail") end
+end
+function Shop:pay_all()
+  local bills = actor.rows "bills":list()
+  for _, bill in ipairs(bills) do
+    if bill.amount == 0 then return end
+    bill.is_paid = true -- raises
+  end
+end
+function Shop:pay_and_put()
+  local bills, keys = actor.rows "bills":list()
+  for i, bill in ipairs(bills) do
+    bill.is_paid = true
+    actor.rows "bills":put(keys[i], bill)
+  end
+end
+function Shop:show()
+  local bills = actor.rows "bills":list()
+  for _, bill in ipairs(bills) do bill.card = nil end
+  return bills
+end
+function Shop:buy()
+  self.credit = self.credit - 1
+  local ok, err = Shop "other":bill()
+  if not ok then return nil, err end -- raises
+end
+function Shop:buy_later()
+  local ok, err = Shop "other":bill()
+  if not ok then return nil, err end
+  self.credit = self.credit - 1
+end
+local function charge(fn)
+  phub.gen_server.step(os.time)
+  phub.gen_server.step("charge", fn)
+  phub.gen_server.step(fn) -- raises
+  phub.gen_server.step(function(key) end) -- raises
 end
 ]==]
 
@@ -88,6 +135,21 @@ describe("phub check", function()
       [6] = 'Write where = { { "city", "=", ... } }',
       [7] = "Leave where out.",
     }, found)
+  end)
+
+  it("names the line at which a view calls an actor", function()
+    local APP_WITH_VIEW = [[
+      local Price = actor("price", {})
+      function Price:get() return 1 end
+      local Cart = actor("cart", { view = function()
+        return Price "tea":get() or 0
+      end })
+      function Cart:open() end ]]
+    local cluster <close> = testing.cluster { actors = checked.program(APP_WITH_VIEW), nodes = 1 }
+    cluster[1]:run(function() assert(require "phub.actor" "cart" "ann":open()) end)
+    local warning = checked.report(checked.program(APP_WITH_VIEW), checked.backup(cluster)).warnings[1]
+    assert.matches("app.lua:4$", warning.place)
+    assert.matches("fails in a watch", warning.text)
   end)
 
   it("names a method whose signature has another order", function()

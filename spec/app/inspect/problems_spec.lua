@@ -12,7 +12,9 @@ local function define_orders()
   function order.init() return {} end
   function order.handle_call(_, request)
     if request == "hang" then phub.gen_server.step("ship", function() phub.process.sleep(600000) end) end
-    if request == "pay" then phub.gen_server.step(function() assert(order.is_repaired, "the bank is down") end) end
+    if request == "pay" then
+      phub.gen_server.step("work", function() assert(order.is_repaired, "the bank is down") end)
+    end
     if request == "notify" then
       phub.cast("h", { id = "mail", start = { "order", "start" }, durable = true, exactly_once = true }, "paid")
     end

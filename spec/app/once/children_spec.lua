@@ -72,7 +72,7 @@ describe("the start of an exactly_once child", function()
   end)
 
   it("can be added to a durable child by a restart", function()
-    local c <close> = start(function(code) function code.step() return gen_server.step(function() end) end end,
+    local c <close> = start(function(code) function code.step() return gen_server.step("work", function() end) end end,
       { a = 2 }, nil, { exactly_once = false })
     c[1]:run(phub.call, "h", "a", { "add", 1 }, { key = "k" })
     assert.matches("exactly_once = true", error_of(c, "a", "step"))
@@ -90,11 +90,11 @@ describe("a callback of an exactly_once child", function()
       function code.stop() gen_server.stop { hub = "h", child = "b" } end
       function code.arguments() gen_server.step(math.random, 1, 6) end
       function code.timer()
-        return gen_server.step(function() return select(2, pcall(gen_server.timer, "t", 1)).message end)
+        return gen_server.step("work", function() return select(2, pcall(gen_server.timer, "t", 1)).message end)
       end
       function code.hub() phub.call("nowhere", "b", { "get" }) end
       function code.nested()
-        return gen_server.step(function() return select(2, pcall(gen_server.step, os.time)).message end)
+        return gen_server.step("work", function() return select(2, pcall(gen_server.step, os.time)).message end)
       end
       function code.parallel()
         coroutine.wrap(function() once.call("b", "add", 1, 100) end)()
@@ -175,7 +175,7 @@ describe("a callback of an exactly_once child", function()
   it("has saved the result of a step before it spawns a process", function()
     local c <close> = start(function(code)
       function code.pay()
-        local key = gen_server.step(function() return tostring(math.random(1 << 40)) end)
+        local key = gen_server.step("work", function() return tostring(math.random(1 << 40)) end)
         process.spawn(phub.call, "h", "b", { "add", 1 }, { key = key })
         once.gate "commit"
       end
@@ -215,10 +215,10 @@ describe("a callback of an exactly_once child", function()
   it("gets the same error from a step in a replay, if it has caught that", function()
     local c <close> = start(function(code)
       function code.try(state)
-        local _, err = pcall(gen_server.step, function() return assert(once.node.commit and "up", "down") end)
+        local _, err = pcall(gen_server.step, "work", function() return assert(once.node.commit and "up", "down") end)
         once.call("b", "note", err)
         once.gate "commit"
-        state.log = { gen_server.step(function() return nil, "two", nil end) }
+        state.log = { gen_server.step("work", function() return nil, "two", nil end) }
       end
     end)
     c:cast("a", "try")

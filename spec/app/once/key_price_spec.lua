@@ -12,7 +12,7 @@ end
 local function declare(code)
   function code.init() require "phub.app.core".log("warn", "an instance begins") end
   function code.relay()
-    return phub.gen_server.step(function(key) return (phub.call("h", "a", { "add", 1 }, { key = key })) end)
+    return phub.gen_server.step("work", function(key) return (phub.call("h", "a", { "add", 1 }, { key = key })) end)
   end
   function code.ask() return once.call("a", "add", 1) end
 end

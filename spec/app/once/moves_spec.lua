@@ -22,7 +22,7 @@ local function code(callbacks)
   function callbacks.ask(state) state.n = once.call("b", "add", 1, 100000) end
   function callbacks.send() once.cast("b", "add", 1) end
   function callbacks.fail()
-    gen_server.step(function() end)
+    gen_server.step("work", function() end)
     error "a bug"
   end
 end

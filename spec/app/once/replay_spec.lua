@@ -35,8 +35,7 @@ describe("a replay on changed code", function()
     return gen_server.step(fn)
   end
 
-  for title, names in pairs { ["another name"] = { "charge", "check" }, ["no name"] = { "charge" },
-    ["a name"] = { nil, "check" } } do
+  for title, names in pairs { ["another name"] = { "charge", "check" }, ["no name"] = { "charge" } } do
     it("gives no result to a step that has " .. title .. " instead", function()
       local c <close> = replayed(function(_, is_new)
         if is_new then step(names[2], "checked") end
@@ -44,6 +43,28 @@ describe("a replay on changed code", function()
       end)
       assert.matches("entry 1 was .*step", suspension(c))
       assert.equal("charged", c[2]:run(function() return table.concat(once.node) end))
+    end)
+  end
+
+  -- The first step is an effect, after which a step without a name is only logged.
+  it("gives a named step the result of one that was recorded without a name", function()
+    local c <close> = replayed(function(state, is_new)
+      step("open", "opened")
+      state.log = { step(is_new and "charge", is_new and "again" or "charged") }
+    end)
+    assert.same({ "charged" }, c:state "a".log)
+  end)
+
+  for name, take in pairs { reading = function() gen_server.step(os.time) end,
+    query = function() require "phub.crypto".random(4) end } do
+    it("gives a " .. name .. " no result of a step without a name", function()
+      local c <close> = replayed(function(_, is_new)
+        step("open", "opened")
+        if is_new then take() end
+        step(nil, "charged")
+      end)
+      assert.matches("entry 2 was a step", suspension(c))
+      assert.equal("openedcharged", c[2]:run(function() return table.concat(once.node) end))
     end)
   end
 
@@ -76,7 +97,7 @@ describe("through a crash, a callback", function()
   it("gets the sorted pairs in a module that has saved the function", function()
     local c <close> = replayed(function(state)
       for key in once.pairs { b = 1, a = 1, ab = 1, [2] = 1, [1.5] = 1, [true] = 1, [-1] = 1 } do
-        table.insert(state.log, (gen_server.step(function() return key end)))
+        table.insert(state.log, (gen_server.step("key", function() return key end)))
       end
     end, function() once.pairs = pairs end)
     assert.same({ true, -1, 1.5, 2, "a", "ab", "b" }, c:state "a".log)

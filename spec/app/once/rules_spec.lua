@@ -147,7 +147,9 @@ describe("exactly_once", function()
       function code.by_id() return phub.call("h", "other", { "add", 1 }) end
       function code.by_spec() return phub.call("h", once.spec("new", { exactly_once = false }), { "add", 1 }) end
       function code.by_pid() return gen_server.call(phub.get_pid("h", "other"), { "add", 1 }) end
-      function code.in_step() return gen_server.step(function() return phub.call("h", "other", { "add", 1 }) end) end
+      function code.in_step()
+        return gen_server.step("work", function() return phub.call("h", "other", { "add", 1 }) end)
+      end
     end, { a = 2 })
     c:place({ other = 3 }, { exactly_once = false })
     for _, name in ipairs { "by_id", "by_spec", "by_pid" } do
@@ -213,11 +215,11 @@ describe("exactly_once", function()
   }, function()
     local c <close> = start(function(code)
       function code.draw(state)
-        gen_server.step(function(key)
+        gen_server.step("work", function(key)
           phub.cast("h", "witness", { "note", key })
           once.gate "drawn"
         end)
-        state.n = gen_server.step(function() return math.random(1 << 40) end)
+        state.n = gen_server.step("work", function() return math.random(1 << 40) end)
         once.call("b", "add", state.n)
         once.gate "commit"
       end
@@ -445,7 +447,7 @@ describe("exactly_once", function()
       function code.work()
         process.spawn(try, "child")
         process.spawn(function() process.spawn(try, "grandchild") end)
-        gen_server.step(try)
+        gen_server.step("work", try)
         once.gate "commit"
       end
     end)

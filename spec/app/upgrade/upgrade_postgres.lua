@@ -23,7 +23,7 @@ local START = [[
     state.calls = state.calls + 1
     if request ~= "count" then
       assert(phub.call("h", spec(request), "count") == state.calls)
-      gen_server.step(function() phub.process.sleep(20) end)
+      gen_server.step("work", function() phub.process.sleep(20) end)
       assert(phub.cast("h", spec(request), true))
       gen_server.timer("t" .. state.calls, 500)
     end

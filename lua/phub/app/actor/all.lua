@@ -1,5 +1,6 @@
 -- actor.all: calls several actors at once. In a method or a task the calls are entries of its journal. Elsewhere each
 -- call gets a process.
+local ambiguities = require "phub.app.actor.state.ambiguities"
 local calls = require "phub.app.actor.calls"
 local core = require "phub.app.core"
 local fence = require "phub.app.actor.tasks.fence"
@@ -95,6 +96,7 @@ local function collect(checked)
     if call.error then
       errors = errors or {}
       errors[position] = call.error
+      ambiguities.note_failed_call(call.error)
     end
   end
   return results, errors

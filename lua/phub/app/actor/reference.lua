@@ -1,5 +1,6 @@
 -- References to actors, such as Wallet("ann"). A reference has no string keys, so every name is free for methods.
 local actor_names = require "phub.internal.actor_names"
+local ambiguities = require "phub.app.actor.state.ambiguities"
 local calls = require "phub.app.actor.calls"
 local context = require "phub.app.actor.base.context"
 local hub = require "phub.app.actor.base.hub"
@@ -61,6 +62,7 @@ local function new_stub(def, metatable, method)
     local result, err = calls.send(def, ref[SPEC], message, ref[OPTIONS])
     if not err then return result end
     check_failure(ref, method, err)
+    ambiguities.note_failed_call(err)
     return nil, err
   end
 end

@@ -1,12 +1,12 @@
 -- The gen_server behind an actor. Its state is a phub.actor.instance, of which only `data` is saved. phub.app.once ends a
 -- child whose `is_empty` holds, so an actor without data leaves nothing behind.
+local ambiguities = require "phub.app.actor.state.ambiguities"
 local answers = require "phub.app.actor.tasks.answers"
 local code = require "phub.app.actor.base.code"
 local context = require "phub.app.actor.base.context"
 local core = require "phub.app.core"
 local counters = require "phub.app.actor.observe.counters"
 local defaults = require "phub.app.actor.state.defaults"
-local dropped = require "phub.app.actor.timers.dropped"
 local entry_points = require "phub.internal.entry_points"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.app.actor.base.helpers"
@@ -95,18 +95,22 @@ local function call_method(instance, plan, message)
   end
   instance.caller = message.caller
   instance.fields = data
-  local reply, cause = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
+  local reply, cause, err = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
   if cause then log_refusal(instance, message, reply, cause) end
   if not IS_PLAIN[type(reply[1] or reply.details)] then messages.check_json(message, reply) end
   instance.fields = false
-  if instance.new_timers then dropped.check(instance, message[1]) end
   if instance.is_deleted then
     if instance.task_changes then owner.check_dropped(instance, message[1]) end
     instance.data = nil
     return reply
   end
-  if def.defaults then defaults.fill(def.defaults, data) end
-  if instance.transaction then instance.transaction:finish() end
+  local cleared = def.defaults and defaults.fill(def.defaults, data)
+  if cleared then ambiguities.refuse_cleared_field(instance, message[1], cleared) end
+  if err then ambiguities.check_returned_error(instance, message[1], data, err) end
+  if instance.transaction then
+    instance.transaction:finish()
+    if instance.transaction.listed_at then ambiguities.check_listed_rows(instance, message[1], reply) end
+  end
   if not instance.data then
     if reply.reason ~= nil and not survives_refusal(instance, data) then return reply end
     if def.presence then records.incarnation(instance) end
@@ -266,7 +270,7 @@ server.timer_message, server.describe_message, server.new_call = timer_message, 
 -- Forgets what the last method has left in the instance.
 local function reset(instance, saved)
   instance.records, instance.task_changes, instance.ids = nil, nil, nil
-  if instance.timer_totals then instance.timer_totals, instance.new_timers = nil, nil end
+  if instance.timer_totals then instance.timer_totals, instance.schedules = nil, nil end
   instance.is_deleted, instance.refusal, instance.transaction = false, nil, nil
   instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
 end

@@ -1,6 +1,7 @@
 -- The entry to `exactly_once` (doc/dev/once_protocol.md). Other units use no other module of this directory, and change
 -- instances and runs only through their methods. In the other direction, phub.app.once calls only a host (base/host.lua).
 local actions = require "phub.app.once.effects.actions"
+local ambiguities = require "phub.app.once.effects.ambiguities"
 local attempts = require "phub.internal.attempts"
 local backlog = require "phub.app.once.delivery.backlog"
 local call_sites = require "phub.app.once.replay.call_sites"
@@ -116,6 +117,7 @@ once.time = notes.time
 once.timer_time = timers.time
 once.recall_of_timers = timers.recall
 once.raise_mistake = mistakes.raise
+once.refuse_ambiguity = ambiguities.refuse
 once.seed = notes.seed
 once.id_seed = stable_ids.seed
 once.draw = notes.draw

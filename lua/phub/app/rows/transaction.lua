@@ -23,6 +23,7 @@ local transactions = {}
 ---@field writes table<phub.rows.key, phub.rows.record|false>  false: deleted
 ---@field attached table<phub.rows.key, table>  the tables that `get` has returned
 ---@field originals table<phub.rows.key, string>  packed: what each of those tables held then
+---@field listed? table<phub.rows.key, table>  the copies that `list` has given to a method, until their rows are written
 ---@field index? phub.rows.index  with the writes
 ---@field owns_index? boolean  false while `index` is that of the store
 
@@ -32,6 +33,7 @@ local transactions = {}
 ---@field may_refuse fun(): boolean  false once a refusal would suspend the actor
 ---@field shares_room? fun(): boolean  false without the rule shared_room, where `keep` drops only a collection's own rows
 ---@field collections table<string, phub.rows.collection>  those that the method has used
+---@field listed_at? table<table, string|false>  the program's line for each of those copies, until it is put anywhere
 ---@field count integer  of all collections
 ---@field bytes integer
 local Transaction = {}
@@ -94,6 +96,7 @@ local function write(self, c, key, old, new)
     self.bytes + bytes
   if new and type(key) == "number" and key > tally.last then tally.last = key end
   c.writes[key], c.attached[key] = new or false, nil
+  if c.listed then c.listed[key] = nil end
   if c.index and rows ~= 0 then index_write(c, key, new) end
 end
 
@@ -214,6 +217,8 @@ end
 function Transaction:put(c, key, value)
   local old, new = record_of(self, c, key), value ~= nil and pack(self, c, value) or nil
   c.attached[key] = nil
+  if c.listed then c.listed[key] = nil end
+  if self.listed_at and type(value) == "table" then self.listed_at[value] = nil end
   local is_same = old == new or old and new and old[1] == new[1] and core.equals_packed(value, old[2])
   if is_same then return end
   if new then check_room(self, c, key, old, new) end
@@ -235,6 +240,32 @@ function Transaction:list(c, range)
     if values[i] == nil then values[i] = self:get(c, key, false) end
   end
   return values, keys
+end
+
+-- True if the copy of a row that `list` has returned was changed, and the change is saved nowhere.
+local function has_lost_change(self, c, key, copy)
+  local record = self.listed_at[copy] ~= nil and record_of(self, c, key)
+  if not record or core.equals_packed(copy, record[2]) then return false end
+  local _, migrated = transactions.decode(self.rules, c.name, record)
+  return not core.equals_packed(copy, migrated)
+end
+
+--- Remembers the results of `list` for `find_lost_change`. It keeps one copy of each row, however often that is listed.
+---@param c phub.rows.collection
+---@param values any[]
+---@param keys phub.rows.key[]
+---@param place string?
+function Transaction:watch(c, values, keys, place)
+  self.listed_at = self.listed_at or setmetatable({}, { __mode = "k" })
+  c.listed = c.listed or {}
+  for i, key in ipairs(keys) do
+    local earlier = c.listed[key]
+    local keeps_earlier = earlier and has_lost_change(self, c, key, earlier)
+    if type(values[i]) == "table" and not (keeps_earlier or c.attached[key]) then
+      c.listed[key] = values[i]
+      self.listed_at[values[i]] = place or false
+    end
+  end
 end
 
 ---@param c phub.rows.collection
@@ -261,6 +292,17 @@ function Transaction:finish()
   end
   for name in pairs(grown) do trim(self, self.collections[name]) end
   if self.bytes > math.max(bytes, format.MAX_BYTES) and self.may_refuse() then refuse(FULL) end
+end
+
+--- After `finish`: the collection of a listed row that the method has changed in vain, and the line of that list.
+---@return string?
+---@return string|false|nil
+function Transaction:find_lost_change()
+  for name, c in next, self.collections do
+    for key, copy in next, c.listed or {} do
+      if has_lost_change(self, c, key, copy) then return name, self.listed_at[copy] end
+    end
+  end
 end
 
 ---@return boolean

@@ -23,7 +23,7 @@ local context = {}
 ---@field history? phub.actor.history  once any method has begun, if the type has that option
 ---@field records? table<string, any>  the method's changes in phub.actor.records
 ---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task
----@field new_timers? table<string, string>  their methods by name, once the method has set one
+---@field schedules? table<string, integer|string>  by the timer's name: those that the method has set
 ---@field timer_totals? phub.actor.timer_totals  once the method has set or cancelled a timer
 ---@field batch? phub.actor.batch  once the method has emitted an event
 ---@field owes_notice boolean  see phub.actor.notices

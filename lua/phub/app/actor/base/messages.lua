@@ -45,6 +45,7 @@ end
 --- The reply for `false, reason, details`. Any other value than a text or an error is a second result, and is dropped.
 ---@return phub.actor.reply
 ---@return any cause
+---@return phub.error? err
 local function reply_to_false(reason, details)
   if not once.has_rule "false_refusals" then return { false } end
   if errors.is(reason) then return messages.reply(nil, reason) end
@@ -58,6 +59,7 @@ end
 ---@param ... any
 ---@return phub.actor.reply
 ---@return any cause  that error, for the log
+---@return phub.error? err  that the method has returned, also if it is a refusal
 function messages.reply(...)
   local value, reason, details = ...
   if type(value) == "table" and refusal.is(value) then value, reason = nil, value[1] end
@@ -66,8 +68,8 @@ function messages.reply(...)
   if value == false then return reply_to_false(reason, details) end
   if reason == nil then return { select("#", ...) == 0 or nil } end
   if not errors.is(reason) then return { reason = reason, details = details } end
-  if reason.code == "refused" then return { reason = reason.reason, details = reason.details } end
-  return { reason = reason.code }, reason
+  if reason.code == "refused" then return { reason = reason.reason, details = reason.details }, nil, reason end
+  return { reason = reason.code }, reason, reason
 end
 
 --- Raises if a gateway waits for the reply and JSON cannot hold it, so that its 500 has changed nothing. After an effect

@@ -8,10 +8,16 @@ local next = core.unordered_next
 --- Gives the state its own copy of each default that it lacks.
 ---@param values table  the option
 ---@param state table
+---@return string?  one of those fields, unless all have become false
 function defaults.fill(values, state)
+  local filled
   for field, value in next, values do
-    if rawget(state, field) == nil then rawset(state, field, (core.copy(value))) end
+    if rawget(state, field) == nil then
+      rawset(state, field, (core.copy(value)))
+      if value then filled = field end
+    end
   end
+  return filled
 end
 
 ---@param values table  the option

@@ -4,6 +4,7 @@ local core = require "phub.core"
 local format = require "phub.app.rows.format"
 local mistakes = require "phub.app.actor.base.mistakes"
 local once = require "phub.app.once"
+local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local stores = require "phub.app.rows.store"
 local transactions = require "phub.app.rows.transaction"
@@ -134,8 +135,10 @@ function Collection:list(range)
   if range.first and range.last then mistakes.raise "list: give either first or last" end
   local count = collection.tally.count
   local is_cut = count > CUT_LIST and not (range.first or range.last or once.has_rule "whole_lists")
-  return transaction:list(collection, { from = format.key(range.from), below = format.key(range.below),
+  local values, keys = transaction:list(collection, { from = format.key(range.from), below = format.key(range.below),
     first = range.first or is_cut and CUT_LIST or count, last = range.last })
+  if context.current() then transaction:watch(collection, values, keys, program.place()) end
+  return values, keys
 end
 
 ---@return integer

@@ -2,6 +2,7 @@
 --
 -- It reads only a function's own text, with phub's functions under their usual names. A helper or a nested function may
 -- run inside a step, where these lines are correct. So may a method, which is why the findings are warnings.
+local ambiguities = require "phub.app.command.check.ambiguities"
 local registry = require "phub.app.actor.base.registry"
 local sources = require "phub.internal.sources"
 local tokens = require "phub.app.command.check.tokens"
@@ -76,9 +77,10 @@ local function find_dropped_task(code, calls)
 end
 
 ---@param code phub.check.function_text
+---@param def phub.actor.definition
 ---@param is_method boolean
 ---@param report fun(mistake: table, number: integer)
-local function scan(code, is_method, report)
+local function scan(code, def, is_method, report)
   local list, own_calls = code.list, {}
   for number = code.body.first, code.body.last do
     local call = call_at(list, number)
@@ -95,10 +97,12 @@ local function scan(code, is_method, report)
   for _, number in ipairs(own_calls["topic.subscribe"] or {}) do report(MISTAKES.subscribe, number) end
   local start = find_dropped_task(code, own_calls)
   if start then report(MISTAKES.dropped, start) end
+  ambiguities.check_method(code, def, report)
 end
 
 ---@param found phub.check.findings
 function lines.check(found)
+  ambiguities.check_steps(found)
   local files = {} ---@type table<string, phub.check.token[]>  by the name of the chunk
   local function check(def, fn, is_method)
     local info = type(fn) == "function" and debug.getinfo(fn, "S")
@@ -111,7 +115,7 @@ function lines.check(found)
     end
     for _, token in ipairs(list) do
       local is_heading = token.text == "function" and token.line == info.linedefined and token.block.last
-      if is_heading then return scan({ list = list, body = token.block }, is_method, report) end
+      if is_heading then return scan({ list = list, body = token.block }, def, is_method, report) end
     end
   end
   for _, def in ipairs(registry.all()) do

@@ -6,8 +6,8 @@
 --   stepping    the function of a step runs
 --   receiving   inside the step of a streamed request, its function on_line gets a line
 --   rereading   on_line gets a line from the journal
---   diverged    the replay differs from the journal, or the outcome of an SQL transaction is lost. The run cannot
---               return, even if the callback catches the error
+--   diverged    the replay differs from the journal, the outcome of an SQL transaction is lost, or ambiguous code is
+--               refused. The run cannot return, even if the callback catches the error
 --   returned    the callback has returned, and has done all that the journal says
 --   failed      the callback has raised an error or was interrupted, or its result cannot be saved
 --

@@ -40,6 +40,7 @@ end
 local function is_from_outside(message)
   return not (message.sender or message.timer or backpressure.is_from_step(message.origin))
 end
+backpressure.is_from_outside = is_from_outside
 
 ---@param queue? phub.once.queue  nil: the whole outbox
 ---@return phub.error

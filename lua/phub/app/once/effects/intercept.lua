@@ -2,7 +2,9 @@
 --
 -- lua/src/app/handler.c calls these with the function's own implementation, followed by its arguments.
 local actions = require "phub.app.once.effects.actions"
+local ambiguities = require "phub.app.once.effects.ambiguities"
 local backpressure = require "phub.app.once.delivery.backpressure"
+local callable = require "phub.internal.callable"
 local caller = require "phub.app.once.delivery.caller"
 local core = require "phub.app.core"
 local dry = require "phub.app.once.base.dry"
@@ -18,6 +20,7 @@ local succession = require "phub.app.once.delivery.succession"
 local timers = require "phub.app.once.effects.timers"
 local values = require "phub.app.once.base.values"
 local waits = require "phub.app.once.effects.waits"
+local wrapped = require "phub.internal.wrapped"
 
 local intercept = {}
 
@@ -375,8 +378,14 @@ function intercept.sleep(sleep, ms)
   return sleep(run.rehearses and 0 or ms)
 end
 
+local UNNAMED = "this step has no name, so a replay could give it the result of another one: write " ..
+  'gen_server.step("name", fn)'
+
 function intercept.step(_, name, fn)
   local self, run = current()
+  fn = callable.to_function(fn)
+  local lacks_name = self and not name and not wrapped.name_of(fn)
+  if lacks_name then ambiguities.refuse(program.place() or program.place_of(fn), UNNAMED) end
   if self then return actions.step(self, run, name, fn) end
   misuse("gen_server.step works only in handle_call, handle_cast and handle_info of a child with " ..
     "exactly_once = true, and not inside another step: elsewhere call the function directly")

@@ -168,6 +168,8 @@ local function is_same_step(recorded, new)
   if recorded.wait or new.wait then return recorded.wait and new.wait and is_same_body(recorded, new) or false end
   if recorded.sql ~= new.sql then return false end
   if recorded.request then return new.request ~= nil and is_same_request(recorded.request, new.request) end
+  local is_own_step = not (new.is_reading or new.is_query or new.request or new.sql)
+  if recorded.name == "" and is_own_step then return true end -- a deploy may have named it
   return recorded.name == nil or recorded.name == (new.request and new.request.summary or new.name)
 end
 
