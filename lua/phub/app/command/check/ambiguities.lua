@@ -6,8 +6,10 @@ local ambiguities = {}
 
 local READINGS = { ["os.time"] = true, ["os.date"] = true, ["math.random"] = true }
 
+---@alias phub.check.position integer|string  in the text. LuaLS takes a position that gmatch captures for a string
+
 --- Returns the position of the mistake. `reaches` is true if the code at its first position runs before the second.
----@alias phub.check.finder fun(text: string, reaches: (fun(a: integer, b: integer): boolean), def: phub.actor.definition): integer?
+---@alias phub.check.finder fun(text: string, reaches: (fun(a: phub.check.position, b: phub.check.position): boolean), def: phub.actor.definition): phub.check.position?
 
 ---@type phub.check.finder
 local function find_cleared_field(text, _, def)
