@@ -478,6 +478,30 @@ static void a_restored_cluster_refuses_the_original(void **state) {
   sc_free(s);
 }
 
+/* The cluster of a single node is provisional, and gives way to any other that has grown. */
+static void a_single_original_does_not_give_way_to_a_restored_cluster(void **state) {
+  (void)state;
+  sc *s = sc_apart(3, SC_DEFAULT, SC_ALWAYS);
+  s->seeds = "";
+  sc_partition(s, "0|12");
+  sc_crash(s, "12");
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, SAVED);
+  assert_int_equal(back_up(s, "0", 0), 0);
+  restore(s, "1", IDENTITY);
+  sc_restart(s, "01");
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), SAVED);
+  sc_restart(s, "2");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED + 1);
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), SAVED);
+  assert_int_equal(s->conflicts, 0);
+  sc_free(s);
+}
+
 static void a_restore_into_running_nodes_refuses_a_survivor_too(void **state) {
   (void)state;
   sc *s = backed_up(SC_DEFAULT);
@@ -822,6 +846,7 @@ int main(void) {
       cmocka_unit_test(empty_nodes_wait_for_the_founders),
       cmocka_unit_test(a_single_founder_admits_empty_nodes),
       cmocka_unit_test(a_restored_cluster_refuses_the_original),
+      cmocka_unit_test(a_single_original_does_not_give_way_to_a_restored_cluster),
       cmocka_unit_test(a_restore_into_running_nodes_refuses_a_survivor_too),
       cmocka_unit_test(founders_may_start_late_and_crash_at_the_founding),
       cmocka_unit_test(a_late_founder_joins_without_its_states),

@@ -66,6 +66,23 @@ static void a_static_child_that_returns_from_its_register_stays_static(void **st
   sc_free(s);
 }
 
+/* A storage that lacks writes turns its copies into imports, which end with their start. */
+static void a_changed_static_spec_keeps_an_imported_state(void **state) {
+  (void)state;
+  sc *s = sc_new(1, SC_DEFAULT, SC_ALWAYS);
+  hs_release(s->w, 0, s->id, 1, "o");
+  hs_ms(s->w, 1000);
+  sc_count_to(s, 0, 0, 2);
+  sc_crash(s, "0");
+  s->w->n[0].disk.store.is_incomplete = true;
+  sc_restart(s, "0");
+  hs_release(s->w, 0, s->id, 2, "s");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(PH_FIRST(hs_kid, &s->w->n[0].kids, list)->kind, 's');
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 2);
+  sc_free(s);
+}
+
 /* The requester hears nothing, while the child answers another caller. */
 SCENARIO(a_start_that_times_out_is_not_withdrawn) {
   hs_op op;
@@ -348,6 +365,7 @@ int main(void) {
       cmocka_unit_test(the_end_of_a_child_deletes_its_state),
       cmocka_unit_test(a_changed_static_spec_keeps_the_state),
       cmocka_unit_test(a_static_child_that_returns_from_its_register_stays_static),
+      cmocka_unit_test(a_changed_static_spec_keeps_an_imported_state),
       cmocka_unit_test(a_start_that_times_out_is_not_withdrawn),
       cmocka_unit_test(a_rollback_deletes_the_state_of_its_own_start),
       cmocka_unit_test(a_rollback_spares_the_state_of_an_earlier_start),

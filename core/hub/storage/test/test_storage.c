@@ -119,6 +119,27 @@ static void nobody_waits_for_nodes_that_the_others_have_gone_on_without(void **s
   hs_free(s);
 }
 
+/* Nothing saves a state, so the hub has no voters. The disk of node 2 still has the start. */
+static void a_forgotten_node_brings_no_stopped_plain_child_back(void **state) {
+  (void)state;
+  hs *s = hs_new(5);
+  s->disks = s->always = true;
+  hs_form(s, 3);
+  hs_start_all(s, 2, 0, 1, "ok");
+  hs_ms(s, 1000);
+  hs_crash(s, 2);
+  hs_ms(s, 3000);
+  hs_stop_all(s, 0, 0, 1);
+  forget(s, 0, 2);
+  hs_ms(s, 180000);
+  assert_false(ph__has_voters(s->n[0].hub));
+  comes_back(s, 2, 0);
+  hs_ms(s, 10000);
+  assert_int_equal(s->running, 0);
+  hs_rest(s, 0);
+  hs_free(s);
+}
+
 static void only_children_whose_two_nodes_are_lost_wait_for_them(void **state) {
   (void)state;
   hs *s = world(3, 5);
@@ -337,6 +358,7 @@ int main(void) {
       cmocka_unit_test(each_node_that_is_missed_has_to_be_back_or_forgotten),
       cmocka_unit_test(children_begin_before_their_states_are_saved_anew),
       cmocka_unit_test(nobody_waits_for_nodes_that_the_others_have_gone_on_without),
+      cmocka_unit_test(a_forgotten_node_brings_no_stopped_plain_child_back),
       cmocka_unit_test(only_children_whose_two_nodes_are_lost_wait_for_them),
       cmocka_unit_test(a_hub_without_children_hears_of_full_disks_and_waits_with_the_others),
       cmocka_unit_test(a_disk_that_hangs_counts_as_one_that_fails),
