@@ -8,8 +8,12 @@ local testing = require "phub.testing"
 
 local APP = [[
 local actor = require "phub.actor"
-local Wallet = actor("wallet", { public = { get = "", later = "" }, %s })
+local Wallet = actor("wallet", { public = { get = "", later = "", clear = "" }, %s })
 function Wallet:get() return self.limit or "none" end
+function Wallet:clear() self.limit, self.coupon = nil, nil end
+function Wallet:close() actor.delete() end
+function Wallet:show() return self end
+function Wallet:peek() return self end
 function Wallet:later()
   if %s then actor.after(50, "later") else self.limit = self.limit or "unlimited" end
 end
@@ -27,6 +31,11 @@ end
 
 local function get(name) return actor "wallet"(name):get() end
 
+local function call_method(name, method)
+  local wallet = actor "wallet"(name)
+  return assert(wallet[method](wallet))
+end
+
 describe("a field that a deploy adds to state", function()
   after_each(gateway.finish)
 
@@ -43,6 +52,76 @@ describe("a field that a deploy adds to state", function()
     end)
   end
 
+  for kind, storage in pairs { directory = false, database = "postgresql://simulated/wallets" } do
+    for _, nodes in ipairs { 1, 3 } do
+      it(("passes while the type has no actors, on %d nodes with a %s"):format(nodes, kind), function()
+        local cluster <close> = testing.cluster { nodes = nodes, actors = { file_of(OLD), storage = storage or nil } }
+        cluster[1]:run(function() assert(actor "wallet" "gone":get()) end)
+        cluster[1]:run(function() assert(actor "wallet" "gone":close()) end)
+        cluster:deploy(file_of(ADDED))
+        assert.equal(100, cluster[1]:run(get, "a"))
+        local ok, err = pcall(cluster.deploy, cluster, file_of "state = { spent = 0, limit = 100, other = 1 }")
+        assert.is_false(ok)
+        assert.matches("adds other to state.*may do nothing$", tostring(err):match "[^\n]*")
+      end)
+    end
+
+    it("is filled in after a migration, unless an earlier version has had it, with a " .. kind, function()
+      local function version(number, state, step)
+        return file_of(("state = { %s }, state_version = %d, migrate_state = function(saved) %s end, " ..
+          'reads = { "peek" }'):format(state, number, step or ""))
+      end
+      local first = file_of "state = { spent = 0, coupon = 10 }"
+      local cluster <close> = testing.cluster { nodes = 1, actors = { first, storage = storage or nil } }
+      local function call(name, method) return cluster[1]:run(call_method, name, method) end
+      for _, name in ipairs { "awake", "asleep" } do call(name, "clear") end
+      cluster:deploy(version(2, "spent = 0, limit = 100"))
+      assert.equal(100, call("awake", "get"))
+      call("awake", "clear")
+      cluster:deploy(version(3, "spent = 0, coupon = 10, limit = 100, tags = {}, rate = 1", "saved.rate = false"))
+      local expected = { spent = 0, limit = 100, tags = {}, rate = false }
+      assert.same(expected, call("asleep", "peek"))
+      assert.equal(2, cluster[1]:run(function() return actor "wallet".count { where = { { "rate", "=", false } } } end))
+      assert.same(expected, call("asleep", "show"))
+      assert.same({ spent = 0, tags = {}, rate = false }, call("awake", "show"))
+    end)
+  end
+
+  it("is filled in by a node that has missed the version of the state", function()
+    local function version(number, state)
+      return file_of(("state = { %s }, state_version = %d, migrate_state = function() end, reads = { 'peek' }")
+        :format(state, number))
+    end
+    local cluster <close> = testing.cluster { nodes = 3, actors = file_of(OLD) }
+    cluster[3]:stop()
+    cluster:deploy(version(2, "coupon = 10"), { nodes = { 1, 2 } })
+    cluster[1]:run(call_method, "a", "clear")
+    cluster:deploy(version(3, "coupon = 10, limit = 100"), { nodes = { 3 } })
+    cluster[3]:start()
+    assert.same({ limit = 100 }, cluster[3]:run(call_method, "a", "peek"))
+  end)
+
+  it("is stored once in the existing actors under --dev, so that a method can clear it", function()
+    local storage, node = folders.new(), nil
+    local function serve(options, ...)
+      if node then node.process:signal "term" end
+      if node then node.process:wait(gateway.MS) end
+      node = gateway.serve(file_of(options), { storage = storage, args = { ... } }):await_ready()
+    end
+    local function call(path) return (select(2, node:post("/wallet/" .. path))) end
+    serve(OLD, "--dev")
+    assert.same({ "none", "none" }, { call "a/get", call "b/get" })
+    serve(ADDED, "--dev")
+    node.process:expect_error "app.lua:2: .*filled in limit"
+    assert.equal(100, call "a/get")
+    call "a/clear"
+    assert.equal("none", call "a/get")
+    serve(ADDED, "--dev")
+    assert.equal("none", call "a/get")
+    serve(ADDED)
+    assert.same({ "none", 100 }, { call "a/get", call "b/get" })
+  end)
+
   it("is never refused in a rollback", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = file_of(ADDED) }
     for _, options in ipairs { OLD, ADDED, MIGRATED, "state = { earlier = 1 }" } do
@@ -55,17 +134,20 @@ describe("a field that a deploy adds to state", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = file_of(OLD) }
     cluster:deploy(file_of(MIGRATED))
     cluster:deploy(file_of(OLD))
+    cluster[1]:run(get, "a")
     assert.error_matches(function() cluster:deploy(file_of(ADDED)) end, "adds limit to state.*state_version = 2")
   end)
 
   it("is refused by a node with an empty directory, which asks the others", function()
     local cluster <close> = testing.cluster { nodes = 2, actors = file_of(OLD) }
+    cluster[1]:run(get, "a")
     cluster.actors.file = file_of(ADDED)
     assert.error_matches(function() cluster:add() end, REFUSAL)
   end)
 
   it("passes on a node that has missed the deploy which had it", function()
     local cluster <close> = testing.cluster { nodes = 3, actors = file_of(OLD) }
+    cluster[1]:run(get, "a")
     cluster:deploy(file_of(DEFAULT), { nodes = { 1 } })
     cluster:deploy(file_of(ADDED), { nodes = { 3 } })
     assert.equal(100, cluster[3]:run(function()
@@ -75,11 +157,63 @@ describe("a field that a deploy adds to state", function()
 
   it("is refused if it replaces a default, or if its type is declared after the start", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = file_of "defaults = { limit = 1 }" }
-    local function declare(state) require "phub.actor"("late", { state = state }) end
+    local function declare(state)
+      local Late = require "phub.actor"("late", { state = state })
+      function Late:touch() self.spent = 1 end
+      assert(Late(1):touch())
+    end
+    cluster[1]:run(get, "a")
     cluster[1]:run(declare, { spent = 0 })
     assert.error_matches(function() cluster:deploy(file_of "state = { limit = 1 }") end, REFUSAL)
     cluster:deploy(file_of "")
     assert.error_matches(function() cluster[1]:run(declare, { spent = 0, limit = 1 }) end, "late: .*adds limit")
+  end)
+
+  it("passes without actors in real nodes, and phub check knows what a migration fills in", function()
+    local postgres = servers.postgres()
+    finally(function() postgres:stop() end)
+    for _, storage in ipairs { folders.new(), postgres:create "no_actors" } do
+      local node = gateway.serve(file_of(OLD), { storage = storage }):await_ready()
+      node.process:signal "term"
+      node.process:wait(gateway.MS)
+      node = gateway.serve(file_of(ADDED), { storage = storage }):await_ready()
+      assert.equal(100, (select(2, node:post "/wallet/a/get")))
+      local later = file_of "state = { limit = 100, tags = {} }, state_version = 2, migrate_state = function() end"
+      local check = gateway.phub { "check", later, "--strict", "--at", node.name }
+      assert.equal(0, check:wait(gateway.MS).code, check.out .. check.errors)
+      node.process:kill()
+    end
+  end)
+
+  it("keeps a task from starting until the search for actors has passed", function()
+    local function with_task(options)
+      local file = file_of(options .. ", sleep_after = 1000") -- the owner's start must not hold up the task's
+      folders.write(file, folders.read(file) .. [[
+        function Wallet:begin() self.task = actor.task "mail" end
+        function Wallet.tasks.mail()
+          require "phub.process".sleep(20000)
+          require "phub.http".request { url = "http://mail.test/" }
+        end
+        local find = require "phub.app.find"
+        local execute = find.execute
+        function find.execute(...) -- a slow search, during which the sleep ends
+          require "phub.process".sleep(30000)
+          return execute(...)
+        end ]])
+      return file
+    end
+    local requests = 0
+    local cluster <close> = testing.cluster { nodes = 1, actors = with_task(OLD), http = function()
+      requests = requests + 1
+      return {}
+    end }
+    cluster[1]:run(call_method, "a", "begin")
+    cluster:sleep(10000)
+    assert.error_matches(function() cluster:deploy(with_task(ADDED)) end, REFUSAL)
+    assert.equal(0, requests)
+    cluster:deploy(with_task(OLD))
+    cluster:sleep(60000)
+    assert.equal(1, requests)
   end)
 
   it("ends phub serve with PostgreSQL, before a due timer has run without the field", function()

@@ -53,12 +53,25 @@ after_each(folders.remove)
 describe("the file state-fields of 0.10.0", function()
   local function with_field(field) return { fields = { "spent", field }, types = sample.RENAMED.types } end
 
+  -- The sample has no wallet, and a type without actors may add any field.
+  local function open_with_wallet()
+    local cluster, file = open_directory(sample.RENAMED), sample.file_of(sample.RENAMED)
+    folders.write(file, folders.read(file) .. 'actor "wallet".open = function(self) self.spent = 1 end')
+    cluster:deploy(file)
+    cluster[1]:run(function() assert(actor "wallet"(1):open()) end)
+    assert.equal(folders.read(SAMPLES .. "state-fields"), folders.read(cluster.actors.folder .. "/1/state-fields"))
+    return cluster
+  end
+
   it("refuses a field that only a rolled-back version had", function()
-    assert.error_matches(function() open_directory(with_field "limit") end, "wallet: this code adds limit to state")
+    local cluster <close> = open_with_wallet()
+    assert.error_matches(function() cluster:deploy(sample.file_of(with_field "limit")) end,
+      "wallet: this code adds limit to state")
   end)
 
   it("admits a field that an earlier deploy had", function()
-    local cluster <close> = open_directory(with_field "gift card")
+    local cluster <close> = open_with_wallet()
+    cluster:deploy(sample.file_of(with_field "gift card"))
     assert.same({ 10, 0 }, balances(cluster))
   end)
 

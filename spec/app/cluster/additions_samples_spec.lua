@@ -51,6 +51,15 @@ describe("a schema of 0.10.0", function()
   end)
 
   it("refuses a field that only a rolled-back version had", function()
+    local file, RECORD = sample.file_of(sample.RENAMED), "select count(*) from phub.state_field"
+    local lines = postgres:sql(RECORD)
+    folders.write(file, folders.read(file) .. 'actor "wallet".open = function(self) self.spent = 1 end')
+    node = gateway.serve(file, { storage = postgres.url })
+    await(0, "call", "wallet:1", "open") -- a type without actors may add any field
+    node.process:signal "term"
+    node.process:wait(gateway.MS)
+    node = nil
+    assert.equal(lines, postgres:sql(RECORD))
     local added = { fields = { "spent", "gift card", "limit" }, types = sample.RENAMED.types }
     assert.error_matches(function() serve(added) end, "wallet: this code adds limit to state")
   end)

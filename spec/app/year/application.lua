@@ -75,6 +75,7 @@ function application.serve(settings, code, directory)
   segments.least_keys = settings.segment_keys
   core.set_cache_threshold(settings.cache_bytes)
   local storage = settings.storage == "postgresql" and "postgresql://app@database.test/year" or directory
+  require "phub.app.actor.base.hub".simulated_directory = directory:match "^(.*)/" -- for the record of fields
   local ok, err = pcall(actor.start, { cluster_size = settings.nodes, storage = storage })
   if not ok then return nil, err end
   return true

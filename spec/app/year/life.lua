@@ -32,6 +32,7 @@ local LAST_EVENT_MS = 1000 -- for a fault that is aimed at it
 ---@field symptoms year.symptom[]  of a loss beyond the promise, until an operator accepts it
 ---@field excused table<integer, true>  the events that an accepted loss can have touched
 ---@field version integer  of the newest release
+---@field may_lack_records? true  a directory has been emptied, with its record of the fields of each version
 ---@field upgrades integer  how often a deploy has restarted a node
 ---@field deploy? year.event  the newest one
 ---@field has_alarm? boolean  `phub status` has shown a loss that is not accepted yet

@@ -7,7 +7,6 @@ local declared_objects = require "phub.internal.declared_objects"
 local defaults = require "phub.app.actor.state.defaults"
 local find_observers = require "phub.app.actor.base.find_observers"
 local find_options = require "phub.app.find.options"
-local gen_server = require "phub.gen_server"
 local helpers = require "phub.app.actor.base.helpers"
 local history = require "phub.app.actor.observe.history"
 local hub = require "phub.app.actor.base.hub"
@@ -310,13 +309,7 @@ function declare.new(name, options)
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS
   local module = server.module(def)
-  types[name] = function()
-    if hub.field_check then
-      local has_passed, err = hub.field_check:await(math.huge)
-      if not has_passed then return nil, err end
-    end
-    return gen_server.start_link(module)
-  end
+  types[name] = function() return hub.start_child(module) end
   runner.declare(def)
   registry.add(def)
   if hub.has_started then hub.add_type(def) end

@@ -1,5 +1,6 @@
 -- The gen_server behind an actor. Its state is a phub.actor.instance, of which only `data` is saved. phub.app.once ends a
 -- child whose `is_empty` holds, so an actor without data leaves nothing behind.
+local added_fields = require "phub.app.actor.base.added_fields"
 local ambiguities = require "phub.app.actor.state.ambiguities"
 local answers = require "phub.app.actor.tasks.answers"
 local code = require "phub.app.actor.base.code"
@@ -300,6 +301,7 @@ local function migrate(def, saved, version)
   local migrated, reason = migration.run(def, name, saved, version)
   if not migrated and reason ~= nil then return migrated, reason end
   if migrated == nil then migrated = saved end
+  added_fields.fill(def, migrated, version)
   local packed = core.once_pack(migrated, "state")
   migrated = packed and core.once_unpack(packed) or migrated
   if type(migrated) == "table" then migrated_states[migrated] = true end

@@ -1,5 +1,6 @@
 -- States and rows that each deploy migrates, as does each rollback. Version N stores amounts multiplied by N, so a
--- migration that is skipped or repeated changes them, and so does old code on a newer state.
+-- migration that is skipped or repeated changes them, and so does old code on a newer state. Each version also adds
+-- a field, which phub fills in, unlike the coupon that the first write has cleared.
 local actor = require "phub.actor"
 local work = require "spec.app.year.activities.work"
 
@@ -7,11 +8,21 @@ local AMOUNT, ROUNDS = 1009, 4
 
 local function declare(app)
   local version = app.code.version
+  local state = { amount = AMOUNT * version, writes = 0, coupon = 10 }
+  for since = 1, version do state["since_" .. since] = since end
+  local function count_lacking(profile)
+    local count = 0
+    for since = 1, version do count = count + (profile["since_" .. since] == since and 0 or 1) end
+    return count
+  end
+  local function report(profile, is_right)
+    return { is_right = is_right, writes = profile.writes, lacking = count_lacking(profile), coupon = profile.coupon }
+  end
   local Profile = actor("profile", {
-    state = { amount = AMOUNT * version, writes = 0 },
+    state = state,
     rows = { amounts = {} },
     reads = { "read" },
-    view = function(state) return { is_right = state.amount == AMOUNT * version, writes = state.writes } end,
+    view = function(profile) return report(profile, profile.amount == AMOUNT * version) end,
     sleep_after = app.settings.sleep_after,
     state_version = version,
     migrate_state = function(saved, from)
@@ -25,10 +36,11 @@ local function declare(app)
     for key = 1, self.has_rows and self.writes or 0 do
       if actor.rows "amounts":get(key) ~= self.amount then is_right = false end
     end
-    return { is_right = is_right, writes = self.writes }
+    return report(self, is_right)
   end
   function Profile:write(has_rows)
     self.writes = self.writes + 1
+    self.coupon = nil
     self.has_rows = has_rows
     if has_rows then actor.rows "amounts":append(self.amount) end
     return self:read()
@@ -38,7 +50,7 @@ end
 local function get_view(name)
   local response = require "phub.app.testing.gateway".answer { path = "/profile/" .. name, backend = true }
   if response.status ~= 200 then return nil, response.body end
-  return { is_right = response.json.is_right, writes = response.json.writes }
+  return response.json
 end
 
 -- Until the last deploy, the only nodes that can run the profile may be down. So attempts may fail.
@@ -48,6 +60,8 @@ local function use_profile(event, name, has_rows, rounds)
     if not reply then return nil, err end
     event:check(reply.is_right, "safety: %s is not migrated exactly once", id)
     event:check(reply.writes >= writes, "safety: %s has lost a write", id)
+    event:check(reply.writes == 0 or not reply.coupon, "safety: a cleared field of %s has come back", id)
+    event:check(reply.lacking == 0 or life.may_lack_records, "safety: %s lacks the field of a later version", id)
     writes = reply.writes
     return true
   end

@@ -9,6 +9,7 @@ local workspace = require "spec.support.workspace"
 
 local function erase(event, node)
   event.site.cluster:note("loses its disk", node)
+  event.life.may_lack_records = true
   workspace.remove(event.site:directory(node))
 end
 

@@ -26,6 +26,7 @@ local function find_backup(event) return event.life.backup or backups.try(event,
 -- Starts all nodes with empty directories, or with those of this backup.
 local function replace_directories(event, backup)
   local site = event.site
+  event.life.may_lack_records = true
   for node = 1, event.settings.nodes do
     restarts.take_down(event, node, "crash")
     workspace.remove(site:directory(node))

@@ -1,5 +1,6 @@
--- Refuses code that adds a field to a type's `state` without saying what existing actors get. phub cannot fill the field
--- in by itself, because a method may have cleared it.
+-- Decides what existing actors get when code adds a field to a type's `state`. A field that a state lacks may have been
+-- cleared by a method. So phub fills it in only after a migration from a version that has never had it. Within one
+-- version, it refuses the code, unless the type has no actors.
 --
 -- The record has a line "TYPE VERSION" for each state_version that has started, and "TYPE VERSION FIELD" for each field
 -- that its `state` has ever had. So the first start of a version passes, and so does code that has run before.
@@ -7,21 +8,31 @@
 -- app/replaced_types.lua has further lines.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local program = require "phub.internal.program"
 local registry = require "phub.app.actor.base.registry"
 local replaced_types = require "phub.app.replaced_types"
 
-local added_fields = {}
+local added_fields = {
+  --- Under --dev, this gets the fields that would be refused. Nothing is recorded while it is set.
+  ---@type fun(def: phub.actor.declared_fields, fields: string[])?
+  on_added = nil,
+}
 
 local PEERS_MS, POLL_MS = 2000, 10
+local FIND_MS = 10000
 local MAX_NAME = 255 -- bytes of a field that count
 local ADDED = "actor type %s: this code adds %s to state, which only new actors get. For existing actors, either " ..
-  "write defaults = { %s = ... }, or write state_version = %d and set the field in migrate_state"
+  "write defaults = { %s = ... }, or write state_version = %d and a migrate_state, which may do nothing"
+local UNDECIDED = ". A type without actors needs neither, but the search for them has failed: %s"
+local UNRECORDED = "the storage has no record of version %d of %s, as after a restore. So the field %s may have " ..
+  "been cleared, and stays nil. If it is new, set it in migrate_state"
 local UNAVAILABLE = "the fields of state cannot be %s, so a deploy that adds one may not be refused: %s"
 
 local record ---@type phub.actor.field_record?
 local known = {} ---@type phub.actor.field_lines
 local is_stored = true -- the record has all of `known`
 local is_new = true -- it was empty when this code started
+local was_asked = {} ---@type table<string, true>  the lines of versions for which the peers have been asked
 
 ---@alias phub.actor.declared_fields
 ---| { name: string, state_version: integer, state_fields: string[], defaults: table? }
@@ -33,7 +44,7 @@ local function add(line)
   known[line] = true
 end
 
----@param def phub.actor.declared_fields
+---@param def { name: string, state_version: integer }
 ---@param field? string
 ---@return string
 local function line_of(def, field)
@@ -61,63 +72,156 @@ local function rollback_line(def)
   return def.state_version < highest and ("%s <%d"):format(line_of(def), highest) or nil
 end
 
---- Why the type must not start. The first start below the highest version is a rollback.
+--- The fields that the actors of this version may lack. The first start below the highest version is a rollback.
 ---@param def phub.actor.declared_fields
----@return string?
-function added_fields.refusal(def)
-  if not known[rollback_line(def) or line_of(def)] then return nil end
+---@return string[]
+local function additions(def)
   local added = {}
+  if not known[rollback_line(def) or line_of(def)] then return added end
   for _, field in ipairs(def.state_fields) do
     local has_default = def.defaults ~= nil and def.defaults[field] ~= nil
     if not (has_default or known[line_of(def, field)]) then table.insert(added, field) end
   end
-  if not added[1] then return nil end
-  return ADDED:format(def.name, table.concat(added, ", "), added[1], def.state_version + 1)
+  return added
 end
 
----@return string?  with the place of the type
-local function first_refusal()
+--- True if some type can start only without actors.
+---@return boolean
+function added_fields.exist()
   for _, def in ipairs(registry.all()) do
-    local refusal = added_fields.refusal(def)
+    if additions(def)[1] then return true end
+  end
+  return false
+end
+
+---@alias phub.actor.search fun(plan: phub.find.plan): phub.find.row[]?, phub.error?
+
+---@type phub.actor.search
+local function search_here(plan)
+  if not pcall(core.check_wait) then return nil, core.error("invalid_argument", "the declaration cannot wait") end
+  return require "phub.app.find".execute(plan, FIND_MS)
+end
+
+--- Has no rows also if no peer can tell.
+---@type phub.actor.search
+local function search_on_peers(plan)
+  if not (core.node_started() and pcall(core.check_wait)) then return {} end
+  local answers = ask.some(core.node_list(), { "find", plan, PEERS_MS }, PEERS_MS)
+  return select(2, next(answers)) or {}
+end
+
+--- Why the type must not start.
+---@param def phub.actor.declared_fields
+---@param search? phub.actor.search  by default in the running hub
+---@return string?
+function added_fields.refusal(def, search)
+  local added = additions(def)
+  if not added[1] then return nil end
+  if added_fields.on_added then return added_fields.on_added(def, added) end
+  local plan = assert(require "phub.app.find.query".plan(def.name, { select = {}, limit = 1 }))
+  local rows, err = (search or search_here)(plan)
+  if rows and not rows[1] then return nil end
+  local refusal = ADDED:format(def.name, table.concat(added, ", "), added[1], def.state_version + 1)
+  return err and refusal .. UNDECIDED:format(err.message) or refusal
+end
+
+---@param search? phub.actor.search  by default in the running hub
+---@return string?  with the place of the type
+function added_fields.first_refusal(search)
+  for _, def in ipairs(registry.all()) do
+    local refusal = added_fields.refusal(def, search)
     if refusal then return def.place .. refusal end
   end
 end
 
+--- The refusal that is certain before the hub starts, so that such code does not join the running nodes.
+---@return string?
+function added_fields.early_refusal() return added_fields.first_refusal(search_on_peers) end
+
 ask.handle("state_fields", function() return known end)
 
 --- A node's directory lacks the deploys that were made before it existed, or while the node was down.
+---@return boolean has_asked
 local function add_lines_of_peers()
-  if not (core.node_started() and pcall(core.check_wait)) then return end
+  if not (core.node_started() and pcall(core.check_wait)) then return false end
   local deadline = core.now() + PEERS_MS
   while core.node_joins() and core.now() < deadline do core.sleep(POLL_MS) end
   for _, lines in pairs((ask.some(core.node_list(), { "state_fields" }, PEERS_MS))) do
     for line in pairs(lines) do add(line) end
   end
+  return true
 end
 
 --- Reads the record. Without one, all code passes.
 ---@param given? phub.actor.field_record
----@return string? refusal  with the place of the type
-function added_fields.check(given)
+function added_fields.read(given)
   record, known, is_new = nil, {}, true
-  if not given then return nil end
+  was_asked = {}
+  if not given then return end
   local lines, problem = given.read()
   if not lines then
     core.log("warn", UNAVAILABLE:format("read", tostring(problem)))
-    return nil
+    return
   end
   record, known, is_stored = given, lines, true
-  local may_lack_lines = given.is_local and (not next(known) or first_refusal())
+  local may_lack_lines = given.is_local and (not next(known) or added_fields.exist())
   if may_lack_lines then add_lines_of_peers() end
   is_new = not next(known)
-  return first_refusal()
 end
+
+--- For `phub check`, which has no storage.
+---@param lines phub.actor.field_lines  of a running node
+function added_fields.assume(lines) known = lines end
 
 local function write()
   if is_stored or not record then return end
   is_stored = true
   local is_written, problem = record.write(known)
   if not is_written then core.log("warn", UNAVAILABLE:format("recorded", tostring(problem))) end
+end
+
+--- Waits for the peers, once, if this node has missed that version.
+---@param def phub.actor.definition
+---@param version integer
+---@return boolean
+local function is_recorded(def, version)
+  local line = line_of { name = def.name, state_version = version }
+  if not (known[line] or was_asked[line]) and add_lines_of_peers() then
+    was_asked[line] = true
+    write()
+  end
+  return known[line] == true
+end
+
+--- True if this version or an earlier one has had the field, so that a method may have cleared it.
+---@param def phub.actor.definition
+---@param version integer
+---@param field string
+---@return boolean
+local function has_had(def, version, field)
+  local wanted = line_of(def, field):match "%S*$"
+  for line in core.unordered_next, known do
+    local name, number, recorded = line:match "^(%S+) (%d+) (%S*)$"
+    if name == def.name and recorded == wanted and tonumber(number) <= version then return true end
+  end
+  return false
+end
+
+--- After a migration: gives the state each field that has arrived since its version, and is still nil.
+---@param def phub.actor.definition
+---@param state any
+---@param version integer  from which it was migrated
+function added_fields.fill(def, state, version)
+  if type(state) ~= "table" then return end
+  for _, field in ipairs(def.state_fields) do
+    local has_default = def.defaults ~= nil and def.defaults[field] ~= nil
+    local is_lacking = rawget(state, field) == nil and not has_default
+    if is_lacking and not is_recorded(def, version) then
+      program.advise(program.place_of(def.migrate_state), UNRECORDED, version, def.name, field)
+    elseif is_lacking and not has_had(def, version, field) then
+      rawset(state, field, (core.copy(def.state[field])))
+    end
+  end
 end
 
 ask.handle("type_record", function() return { lines = known, is_new = is_new } end)
@@ -130,6 +234,7 @@ end)
 
 --- Adds the declared types to the record, once they have passed.
 function added_fields.store()
+  if added_fields.on_added then return end
   local declared = {}
   for _, def in ipairs(registry.all()) do declared[def.name] = true end
   for _, line in ipairs(replaced_types.lines_of_start(known, declared)) do add(line) end

@@ -5,6 +5,7 @@ local core = require "phub.app.core"
 local demands = require "phub.hub.demands"
 local field_record = require "phub.app.actor.base.field_record"
 local future = require "phub.future"
+local gen_server = require "phub.gen_server"
 local in_memory = require "phub.hub.in_memory"
 local mistakes = require "phub.app.actor.base.mistakes"
 local node_options = require "phub.internal.node_options"
@@ -17,7 +18,7 @@ local storage_path = require "phub.hub.storage_path"
 local hub = {
   has_started = false,
   is_traced = false,
-  --- A future of the check in the database, until that check has passed. Actors wait for it before they start.
+  --- A future of the check that needs the running hub, until that check has passed. Actors wait for it before they start.
   ---@type phub.future.object?
   field_check = nil,
   --- phub.testing keeps the record of its simulated database here.
@@ -78,15 +79,16 @@ local function record_in_directory(given)
   return type(path) == "string" and field_record.in_directory(path) or nil
 end
 
---- The connection needs the running hub, which is stopped again after a refusal.
+--- The database and the search for actors need the running hub, which is stopped again after a refusal.
 ---@param started phub.hub
----@param number integer  of the hub in its database
+---@param number? integer  of the hub in its database
 ---@return string? refusal  nil also if the caller cannot wait. Then a refusal is only logged
-local function check_in_database(started, number)
+local function check_in_hub(started, number)
   local check, ended, can_wait = future.new(), future.new(), pcall(core.check_wait)
   hub.field_check = check
   assert(core.spawn(function()
-    local refusal = added_fields.check(field_record.in_database(number))
+    if number then added_fields.read(field_record.in_database(number)) end
+    local refusal = added_fields.first_refusal()
     if refusal then
       if not can_wait then core.log("error", refusal) end
       check:reject(core.error("invalid_config", refusal))
@@ -99,6 +101,17 @@ local function check_in_database(started, number)
     ended:resolve(refusal or false)
   end))
   return can_wait and ended:await(math.huge) or nil
+end
+
+--- Starts an actor or a task. Code that is going to be refused runs neither.
+---@param module table
+---@return phub.pid?, phub.error?
+function hub.start_child(module)
+  if hub.field_check then
+    local has_passed, err = hub.field_check:await(math.huge)
+    if not has_passed then return nil, err end
+  end
+  return gen_server.start_link(module)
 end
 
 --- For a type that is declared while the hub runs.
@@ -119,7 +132,8 @@ function hub.start(options)
   local unmet = core.node_started() and demand(node_options.in_force)
   if unmet then mistakes.raise("actor.start: %s", unmet.message) end
   local is_running = core.is_alive(registry.HUB) -- then the start fails, and that hub keeps its record
-  local refusal = not is_running and added_fields.check(record_in_directory(options.storage))
+  if not is_running then added_fields.read(record_in_directory(options.storage)) end
+  local refusal = not is_running and added_fields.early_refusal()
   if refusal then error(refusal, 0) end
   local started, err = phub.start_link(configure(options))
   if not started then
@@ -136,7 +150,7 @@ function hub.start(options)
   hub.has_started = true
   local number = core.find_database(started)
   hub.field_check = nil
-  if number then refusal = check_in_database(started, number) else added_fields.store() end
+  if number or added_fields.exist() then refusal = check_in_hub(started, number) else added_fields.store() end
   if refusal then error(refusal, 0) end
   return started
 end

@@ -4,6 +4,7 @@ local context = require "phub.app.actor.base.context"
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local hidden_types = require "phub.app.actor.hidden_types"
+local hub = require "phub.app.actor.base.hub"
 local jobs = require "phub.app.actor.tasks.jobs"
 local messages = require "phub.app.actor.base.messages"
 local once = require "phub.app.once"
@@ -43,7 +44,7 @@ function hidden.declare(name, methods, overrides)
   local module
   hidden_types[name] = function()
     module = module or new_module(name, methods, overrides)
-    return gen_server.start_link(module)
+    return hub.start_child(module)
   end
 end
 

@@ -45,3 +45,5 @@ end
 
 ask.handle("has_defaults", function(_, ...) return has_defaults(...) end)
 ask.handle("store_defaults", function(_, ...) return store(...) end)
+
+return { store = store }

@@ -1,4 +1,5 @@
 -- Reads the committed states of actors.
+local added_fields = require "phub.app.actor.base.added_fields"
 local core = require "phub.app.core"
 local defaults = require "phub.app.actor.state.defaults"
 local hub_states = require "phub.hub.states"
@@ -37,7 +38,9 @@ function states.migrate(def, name, state, version, cancelled)
   if not def.migrate_state then error("the type has no migrate_state", 0) end
   local migrated, reason = migration.run(def, tostring(name), state, version, true, cancelled)
   if not migrated and reason ~= nil then error(reason, 0) end
-  return states.adopt(def, migrated == nil and state or migrated)
+  if migrated == nil then migrated = state end
+  added_fields.fill(def, migrated, version)
+  return states.adopt(def, migrated)
 end
 
 --- The actor's committed state, as it is saved, without its timers. Neither creates nor wakes the actor.

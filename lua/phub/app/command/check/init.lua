@@ -22,7 +22,9 @@ local function take_backup(at, path)
   end
   local result, err = require "phub.backup.client.take".file(link, path, { hub = HUB })
   if not result then return command.failed(assert(err)) end
+  local lines, failure = link:ask { "state_fields" } -- they say which fields follow a migration. A backup lacks them
   assert(require "phub.node".stop())
+  if not failure then require "phub.app.actor.base.added_fields".assume(lines) end
   return nil, result.other_hubs
 end
 

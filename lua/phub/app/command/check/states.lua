@@ -128,8 +128,9 @@ local function check_fields(found, def, id, state)
         severity = "warning", kind = "missing_field", type = def.name, place = def.place,
         text = ("states lack the field %s, which only new actors get"):format(field),
         advice = ("If the field is new, write defaults = { %s = ... } or raise state_version, or no node " ..
-          "starts. If methods have set it to nil, a default would bring it back: then store false " ..
-          "instead, also in migrate_state."):format(field),
+          "starts. A higher version fills it in, but not in the data of a backup, unless migrate_state sets it. " ..
+          "If methods have set it to nil, a default would bring it back: then store false instead, also in " ..
+          "migrate_state."):format(field),
       })
     end
   end

@@ -86,8 +86,11 @@ local function start_serving(given)
     return given[1] .. " calls actor.start, which phub serve does itself; remove the call, or use phub run"
   end
   if given.dev then require "phub.app.once".enable_rehearsals() end
+  local fill_in = given.dev and require "phub.app.command.serve.new_fields".accept()
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
+  local unfilled = fill_in and fill_in()
+  if unfilled then return unfilled end
   local gateway, err = phub.gateway.start(gateway_options(given))
   if err and err.key == "static" then return (err.message:gsub("^invalid option: static", "--static")) end
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
