@@ -11,7 +11,8 @@ for _, version in ipairs { 3, 5 } do
     for edit, code in pairs {
       ["removes an earlier pause"] = { "sleep(500) " .. TRIAL, TRIAL },
       ["inserts earlier pauses"] = { TRIAL, "sleep(10000) sleep(20000) " .. TRIAL },
-      ["drops a cast"] = { 'send "a" Job(2, { cast = true }):cancel() sleep(6 * MINUTE) send "b"', TRIAL },
+      ["drops an unsent cast"] = version == 3 and
+        { 'send "a" Job(2, { cast = true }):cancel() sleep(6 * MINUTE) send "b"', TRIAL } or nil,
     } do
       it("keeps its due time when a deploy " .. edit, function()
         local task <close> = begin(code[1], options)

@@ -347,14 +347,16 @@ describe("a cancel", function()
 
   it("that is not caught sends the task's casts, except those to the owner", function()
     local s <close> = start { work = function()
+      actor "boss"("b", { cast = true }):note "early"
+      local _, err = pcall(process.sleep, math.huge)
       actor "diary"("d", { cast = true }):write "sent"
       actor "boss"("b", { cast = true }):note "dropped"
-      process.sleep(math.huge)
+      error(err)
     end }
     s:act("start", "work")
     s:act "cancel"
     s:assert_quiet()
-    assert.same({ { "sent" }, {} }, { s:diary(), s:call "peek" })
+    assert.same({ { "sent" }, { "early" } }, { s:diary(), s:call "peek" })
   end)
 
   it("follows from a delete or a stop, and the task reaches no later actor of that name", function()

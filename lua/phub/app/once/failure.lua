@@ -159,7 +159,7 @@ function failure.handle(self, run, reason)
   self.failed_origin = run.origin
   local refusal = refusal_of(self, reason)
   local is_abandoned = self.journal and self.journal.head.abandoned
-  local suspends = is_abandoned or journal.has_effect(self) or run.message.timer and not refusal
+  local suspends = is_abandoned or journal.has_effect(self, refusal ~= nil) or run.message.timer and not refusal
   if not suspends then refusal = run.outbox_refusal or refusal end -- in whatever form the callback has passed it on
   if dry.examiner then dry.stop(self, "failure", { reason = reason, refusal = refusal, suspends = suspends }) end
   self.host.run_failed(self.state, reason, refusal, suspends)

@@ -32,7 +32,7 @@ local runs = {}
 ---@class phub.once.queued_cast
 ---@field message phub.once.message
 ---@field number? integer  of its entry; a send has none
----@field is_sent? true  a call to its target has moved it to the outbox
+---@field is_sent? true  it has moved to the outbox before the commit
 
 ---@class phub.once.run
 ---@field phase phub.once.run_phase  changed only by `enter`
@@ -63,7 +63,8 @@ local runs = {}
 ---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]  to earlier calls
 ---@field casts phub.once.queued_cast[]
 ---@field burst? phub.once.burst  its casts, if they are very many
----@field flushed_casts? integer  how many of them a wait has passed
+---@field flushed_casts? integer  how many of them actor.wait has passed
+---@field early_casts? integer  the same for the other waits of a task
 ---@field wait_problem? string  why the wait that is under way cannot read its child
 ---@field held function[]  other sends, for after the commit
 ---@field measures? phub.meter.batch  for after the commit. Unlike a send, it is no effect

@@ -1,6 +1,7 @@
 -- The casts, calls and steps of a callback. Each gets its outcome from the journal, or is recorded and carried out.
 local admissions = require "phub.app.once.effects.admission"
 local callable = require "phub.internal.callable"
+local casts = require "phub.app.once.effects.casts"
 local caught = require "phub.app.once.replay.caught"
 local changes = require "phub.app.once.replay.changes"
 local core = require "phub.core"
@@ -37,15 +38,6 @@ end
 
 -- ---- Casts and calls
 
-local function queue(run, message, number)
-  local cast = { number = number, message = message }
-  local address = values.address(message.hub, values.id_of(message.to))
-  run:add("casts", cast)
-  run.cast_targets = run.cast_targets or {}
-  run.cast_targets[address] = run.cast_targets[address] or {}
-  if number then table.insert(run.cast_targets[address], cast) end
-end
-
 -- A refusal is saved only if the callback catches it and goes on.
 local function entry_for(self, run, message, refusal)
   local id = values.new_id()
@@ -68,7 +60,7 @@ end
 ---@param refusal? phub.error  is raised, unless the journal has the cast
 function actions.cast(self, run, message, refusal)
   local entry, number = entry_for(self, run, message, refusal)
-  if not entry.sent then queue(run, message, number) end
+  if not entry.sent or entry.is_early then casts.queue(run, message, number) end
 end
 
 --- True if a message to this child would overtake a cast, unless it went through the outbox.
@@ -85,35 +77,14 @@ end
 ---@param message phub.once.message  without an id
 function actions.send(run, message)
   message.id = values.new_id()
-  queue(run, message)
-end
-
--- Casts to the target of a call cannot wait for the commit, because they come first.
-local function send_casts_to(self, run, address)
-  local casts = run.cast_targets[address]
-  if not casts then return end
-  for _, cast in ipairs(casts) do
-    run.entries[cast.number].sent = true
-    journal.update(self, run, cast.number)
-    outbox.add_cast(self, cast.message)
-    cast.is_sent = true
-  end
-  run.cast_targets[address] = {}
-end
-
---- Moves all casts of the run to the outbox, atomically with the next save. Their entries must be written.
----@param self phub.once.instance
----@param run phub.once.run
-function actions.send_casts(self, run)
-  for number = (run.flushed_casts or 0) + 1, #run.casts do
-    local message = run.casts[number].message
-    if run.casts[number].number then send_casts_to(self, run, values.address(message.hub, values.id_of(message.to))) end
-  end
-  run.flushed_casts = #run.casts
+  casts.queue(run, message)
 end
 
 local function send(self, run, entry, message)
-  if run.cast_targets then send_casts_to(self, run, values.address(entry.hub, entry.child)) end
+  if run.cast_targets then
+    casts.send_to(self, run, values.address(entry.hub, entry.child))
+    casts.send_early(self, run)
+  end
   return outbox.add_call(self, message)
 end
 
@@ -319,6 +290,7 @@ function actions.begin_step(self, run, number)
   if dry.examiner then dry.stop(self, "action") end
   local entry = run.entries[number]
   journal.begin(self, run)
+  if run.is_task then casts.send_early(self, run) end
   run:enter "preparing"
   actions.commit_journal(self, run)
   shutdown.begin_step(run, entry)

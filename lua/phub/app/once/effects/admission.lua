@@ -73,9 +73,11 @@ function admissions.new(instance, run, options, is_new)
     is_unsent = is_new or is_marked, has_waited = is_marked or options.limit ~= nil }, Admission)
 end
 
+-- A cancelled task sends its casts anyway, so it does not matter that some have left early.
 local function has_earlier_effect(self)
   for number = self.number - 1, 1, -1 do
-    if entries.is_effect_for_cancel(self.run.entries[number]) then return true end
+    local entry = self.run.entries[number]
+    if entries.is_effect_for_cancel(entry) and not entry.is_early then return true end
   end
   return false
 end

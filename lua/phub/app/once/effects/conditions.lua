@@ -4,6 +4,7 @@
 -- begins, and with its outcome before the task goes on. The watch itself is not recorded, so a replay begins it again.
 local actions = require "phub.app.once.effects.actions"
 local cancels = require "phub.app.once.delivery.cancels"
+local casts = require "phub.app.once.effects.casts"
 local core = require "phub.app.core"
 local dry = require "phub.app.once.base.dry"
 local journal = require "phub.app.once.replay.journal"
@@ -84,7 +85,7 @@ local function wait(self, run, entry, condition, is_resumed)
   local deadline = core.now() + left + ROUNDING_MS
   if dry.examiner then dry.stop(self, "sleep", left) end
   journal.write(self, run)
-  actions.send_casts(self, run)
+  casts.send_all(self, run)
   actions.commit_journal(self, run)
   local _ <close> = run:begin_idle(self.pid)
   if is_resumed then core.once_pace() end

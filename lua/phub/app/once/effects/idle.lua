@@ -1,4 +1,5 @@
 -- The waiting of a durable sleep, for all versions of the journal.
+local casts = require "phub.app.once.effects.casts"
 local core = require "phub.app.core"
 local divergence = require "phub.app.once.replay.divergence"
 local dry = require "phub.app.once.base.dry"
@@ -26,7 +27,10 @@ function idle.sleep(self, run, ms, is_resumed)
   divergence.log_skip(self, run)
   if idle.is_interrupted(run) then return true end
   if dry.examiner and ms > 0 then dry.stop(self, "sleep", ms) end
-  if ms > 0 then retries.check_recovery(self, run, true) end
+  if ms > 0 then
+    retries.check_recovery(self, run, true)
+    casts.send_early(self, run)
+  end
   local deadline = core.now() + ms
   run.unsaved_sleep = (run.unsaved_sleep or 0) + ms
   local commits = run.unsaved_sleep >= COMMIT_MS and run.message.body ~= nil

@@ -6,10 +6,12 @@ local ambiguities = require "phub.app.once.effects.ambiguities"
 local backpressure = require "phub.app.once.delivery.backpressure"
 local callable = require "phub.internal.callable"
 local caller = require "phub.app.once.delivery.caller"
+local casts = require "phub.app.once.effects.casts"
 local core = require "phub.app.core"
 local dry = require "phub.app.once.base.dry"
 local due_times = require "phub.app.once.replay.due_times"
 local inbox = require "phub.app.once.delivery.inbox"
+local journal = require "phub.app.once.replay.journal"
 local mistakes = require "phub.app.once.replay.mistakes"
 local notes = require "phub.app.once.replay.notes"
 local passive = require "phub.app.once.base.passive"
@@ -290,6 +292,13 @@ local function blame_caller(ok, ...)
   error(("%sbad argument %s to '%s' %s"):format(place and place .. ": " or "", number, name, problem), 0)
 end
 
+-- A task may go on to wait for the process, and no journal sees that wait.
+local function commit_before_effect(self, run)
+  local is_new = run.phase == "executing" and not journal.is_retracing(self, run)
+  if is_new then casts.send_early(self, run) end
+  actions.commit_journal(self, run)
+end
+
 -- Spawns and signals happen at once. They must not act on results that a replay would not get.
 function intercept.effect(act, ...)
   local self, run = current()
@@ -300,7 +309,7 @@ function intercept.effect(act, ...)
     if run.rehearses then rehearsal.stop(run, { text = "it spawns or signals a process" }) end
     run.has_acted, run.has_spawned = true, true
     reads.keep(self, run)
-    if coroutine.isyieldable() then actions.commit_journal(self, run) end
+    if coroutine.isyieldable() then commit_before_effect(self, run) end
   end
   if core.once_instance(core.self()) then core.once_set_respawned(run and run.rules.refused_repetitions) end
   return blame_caller(pcall(act, ...))

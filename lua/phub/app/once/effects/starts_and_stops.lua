@@ -3,6 +3,7 @@
 -- A replay sends a request again only if it has no result. A stop is bound to the starts that it found, so no repetition
 -- can end a later child of the same id.
 local actions = require "phub.app.once.effects.actions"
+local casts = require "phub.app.once.effects.casts"
 local core = require "phub.core"
 local dry = require "phub.app.once.base.dry"
 local entries = require "phub.app.once.replay.entries"
@@ -208,6 +209,7 @@ function requests.make(self, run, request)
   else
     if dry.examiner then dry.stop(self, "spawn") end
     journal.write(self, run)
+    casts.send_early(self, run)
     local pending, err = send(self, run, number, request, entry ~= new)
     if err and entry.outcome then error(err, 0) end -- the first attempt has gone on, so this one cannot take the error
     entry.outcome = err and { error = err, failed = true } or { is_pending = true }

@@ -39,6 +39,7 @@ local entries = {}
 ---@field notes? table  see notes.lua
 ---@field refusal? phub.error  was raised instead, for a reason that a replay may not find
 ---@field sent? true  a cast that is in the outbox, or has been
+---@field is_early? true  of a sent cast, since 0.11.0: it has left only because its task has begun to wait
 ---@field starts? integer[]  of a stop: for each id, the tag of the start that it is bound to
 ---@field is_redistribution? true  of a start, since 0.9.0: `children_redist_init` has made it
 ---@field had_child? true  of a start: some id had a child already
@@ -126,6 +127,11 @@ function entries.is_effect(entry)
   if outcome.unchanged then return false end
   return outcome.had_effect or not (outcome.error ~= nil and REFUSALS[outcome.error.code])
 end
+
+--- The same for a refusal, which may end a task whose casts have left early.
+---@param entry phub.once.entry
+---@return boolean
+function entries.is_effect_for_refusal(entry) return not entry.is_early and entries.is_effect(entry) end
 
 --- The same for a cancel, which may cut a GET anyway, and which stops what has not begun.
 ---@param entry phub.once.entry

@@ -191,8 +191,11 @@ end
 
 --- True if the callback has done something that a rollback would not undo.
 ---@param self phub.once.instance
+---@param has_refused? boolean  the callback has raised a refusal
 ---@return boolean
-function journal.has_effect(self) return any(recorded(self), entries.is_effect) end
+function journal.has_effect(self, has_refused)
+  return any(recorded(self), has_refused and entries.is_effect_for_refusal or entries.is_effect)
+end
 
 -- ---- Replay
 
