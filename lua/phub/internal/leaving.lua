@@ -7,17 +7,20 @@ local POLL_MS = 2
 
 ---@alias phub.leaving_stage "gateways"|"hubs"|"tails"|"spans"
 
-local handlers = {} ---@type table<phub.leaving_stage, function>
+local handlers = {} ---@type table<phub.leaving_stage, function[]>
 
 ---@param stage phub.leaving_stage
 ---@param handler function  may wait
-function leaving.register(stage, handler) handlers[stage] = handler end
+function leaving.register(stage, handler)
+  handlers[stage] = handlers[stage] or {}
+  table.insert(handlers[stage], handler)
+end
 
 --- Does nothing if the program has not loaded the layer of that stage.
 ---@param stage phub.leaving_stage
 ---@param ... any  for the handler
 function leaving.run(stage, ...)
-  if handlers[stage] then handlers[stage](...) end
+  for _, handler in ipairs(handlers[stage] or {}) do handler(...) end
 end
 
 -- The stops under way that have reached a phase. There may be several.

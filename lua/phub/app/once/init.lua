@@ -97,6 +97,7 @@ once.trace = origins.trace
 -- ---- Calls and outcomes
 
 once.call_with_key = caller.call
+once.cast_with_key = caller.cast
 once.check_key_options = caller.check_options
 once.new_id = values.new_id
 once.pack = values.pack

@@ -179,8 +179,14 @@ function operations.keyed(self, envelope, caller, needs)
     if asks_for_spec(self, caller, needs) then return nil end
     if ending.refuses(self, needs) then return reply_now(self, caller, { outcome = no_child(self) }) end
   end
+  local name = "handle_call"
+  if envelope.cast then
+    local is_premature = envelope.cast.after and keys.find(self, envelope.cast.after) ~= "found"
+    if is_premature then return refuse_key(self, caller, core.error("busy", "an earlier cast has not run yet")) end
+    name = "handle_cast"
+  end
   local from = { hub = self.hub, child = self.id, key = key, exactly_once = self.exactly_once or nil }
-  local message = { callback = "handle_call", body = body, from = from, digest = values.digest(body),
+  local message = { callback = name, body = body, from = from, digest = values.digest(body),
     lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout), origin = envelope.origin,
     owner = envelope.owner }
   return callback.run(self, message, core.once_unpack(body), caller, true)

@@ -2,6 +2,7 @@
 local async = require "phub.internal.async"
 local core = require "phub.core"
 local json = require "phub.json"
+local leaving = require "phub.internal.leaving"
 local schema = require "phub.internal.schema"
 
 local gateway = {}
@@ -60,6 +61,8 @@ local function configure()
   local made, err = settings.configure {}
   if not made then error(assert(err).message, 0) end
   made.budgets.transport = { max_connections = made.max_connections, unsent = function() return 0 end }
+  local one_way = require "phub.app.gateway.limits.one_way"
+  leaving.register("gateways", function() one_way.await(made, core.now() + made.timeout) end)
   return made
 end
 

@@ -264,6 +264,14 @@ function admission.await_call(lease, id, pid, deadline)
   end
 end
 
+--- Takes the memory of a route's cast, or says why not.
+---@param lease phub.gateway.lease  an empty one
+---@param body string  the packed message
+---@return string?
+function admission.begin_cast(lease, body)
+  return lease:take_cast(math.min(REQUEST_BYTES + #body * TEXT_FACTOR, MAX_REQUEST_BYTES // 2))
+end
+
 -- ---- stopping ------------------------------------------------------------------------------------
 
 -- The end of a request's process closes its connection. That tells the client, truly, that the outcome is unknown.

@@ -20,11 +20,12 @@ local schema = require "phub.internal.schema"
 ---@field watches? integer  actors that these streams watch; default 5000
 ---@field unsent_bytes? integer  responses and views that wait for the client; default 32 MiB
 
----@alias phub.gateway.resource "calls"|"call_bytes"|"key_bytes"|"streams"|"watches"|"unsent_bytes"
+---@alias phub.gateway.resource "calls"|"call_bytes"|"cast_bytes"|"key_bytes"|"streams"|"watches"|"unsent_bytes"
 
 ---@class phub.gateway.amounts  what a lease, an account or a gateway holds
 ---@field calls integer
 ---@field call_bytes integer
+---@field cast_bytes integer  the part of call_bytes that pending casts hold
 ---@field key_bytes integer
 ---@field streams integer
 ---@field watches integer
@@ -69,9 +70,10 @@ Account.__index = Account
 ---@field actor string|false  the id of the actor at which the lease counts as an unanswered call
 ---@field flow phub.gateway.flow|false  in which it counts as a request in progress
 ---@field is_abandoned? boolean  no client waits for its call
+---@field latest_casts? table<string, phub.gateway.cast>  of a request or a socket: see route/casts.lua
 ---@field read_ticket? phub.gateway.ticket  of its latest read
 ---@field private holds_more boolean  than `calls` and `call_bytes`
-local Lease = { key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0 }
+local Lease = { cast_bytes = 0, key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0 }
 Lease.__index = Lease
 
 local DEFAULTS = {
@@ -79,7 +81,7 @@ local DEFAULTS = {
 }
 for name in pairs(DEFAULTS) do Budgets.RULES[name] = schema.integer(1, 1 << 50) end
 
-local FURTHER_RESOURCES = { "key_bytes", "streams", "watches", "unsent_bytes" }
+local FURTHER_RESOURCES = { "cast_bytes", "key_bytes", "streams", "watches", "unsent_bytes" }
 local MAX_CALL_BYTES, MAX_WATCHED = 256 << 20, 100000
 local MAX_UNSENT_BYTES = 128 << 20 -- for senders that cannot wait
 local TURN_SLOTS = 1024 -- accounts are hashed to them. A collision costs a user at most one short pause
@@ -243,6 +245,22 @@ function Lease:take_call(id, pid, is_sent)
   if not account.is_backend then account.unanswered[id] = (account.unanswered[id] or 0) + 1 end
 end
 
+--- Counts an empty lease as a pending cast, or says why not. Casts get half of the memory of calls, so that those to a
+--- stuck actor keep no request out.
+---@param bytes integer
+---@return string?
+function Lease:take_cast(bytes)
+  local account = self.account
+  local all = account.budgets
+  local is_beyond_budget = not account.is_backend and account.cast_bytes >= all.budget.call_bytes // 2
+  if is_beyond_budget then return "pending casts have used up their half of the budget call_bytes" end
+  if check_limit(account, "on casts", MAX_CALL_BYTES // 2, all.cast_bytes, account.cast_bytes, bytes) then
+    return "pending casts have used up their half of the gateway's memory for calls"
+  end
+  self:add("call_bytes", bytes)
+  self:add("cast_bytes", bytes)
+end
+
 --- A new, empty lease on the same account, for what outlives this lease. Works on a closed lease too.
 ---@return phub.gateway.lease
 function Lease:fork() return self.account.budgets:lease(self.account.id) end
@@ -287,7 +305,7 @@ Lease.__close = Lease.close
 function Budgets.new(given, max_calls)
   local self = {
     budget = {}, max_calls = max_calls, accounts = {}, unfinished_turns = {}, unanswered = {}, waiting = {}, flows = {},
-    sockets = 0,
+    sockets = 0, cast_bytes = 0,
   }
   for name, default in pairs(DEFAULTS) do
     self.budget[name] = given and given[name] or default
@@ -304,7 +322,7 @@ local function new_account(budgets, id)
   return setmetatable({
     budgets = budgets, id = id, number = number, is_backend = id == BACKENDS, leases = 0, unanswered = {},
     turn = 0, spent = budgets.unfinished_turns[number % TURN_SLOTS] or 0,
-    calls = 0, call_bytes = 0, key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0,
+    calls = 0, call_bytes = 0, cast_bytes = 0, key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0,
   }, Account)
 end
 

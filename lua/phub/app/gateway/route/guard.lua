@@ -1,7 +1,9 @@
--- Admits the calls of a route's handler, and keeps its keys apart from those of users and backends.
+-- Admits the calls and casts of a route's handler, and keeps its keys apart from those of users and backends.
 local admission = require "phub.app.gateway.limits.admission"
+local casts = require "phub.app.gateway.route.casts"
 local core = require "phub.core"
 local failure = require "phub.app.gateway.base.failure"
+local registry = require "phub.app.actor.base.registry"
 
 local TIMEOUT_MS = 5000 -- of a call without that option
 
@@ -24,12 +26,18 @@ end
 return function(attempt)
   return function(send, def, spec, message, options)
     if options.cast then
-      attempt.writes = attempt.writes + 1
-      return send(def, spec, message, options)
+      local must_fail = core.once_is_intercepted() or not core.is_alive(registry.HUB) -- as in a transaction
+      if must_fail then return send(def, spec, message, options) end
+      local is_accepted, err = casts.send(attempt, def, spec, message)
+      if is_accepted then attempt.writes = attempt.writes + 1 end
+      return is_accepted, err
     end
-    local lease <close> = attempt.lease:fork()
     local began = core.now()
     local deadline = began + (options.timeout or TIMEOUT_MS)
+    local is_read = def.readers and def.readers[message[1]]
+    local obstacle = not is_read and casts.await(attempt, spec.id, deadline)
+    if obstacle then return nil, obstacle end
+    local lease <close> = attempt.lease:fork()
     local denial = admission.await_call(lease, spec.id, attempt.pid, deadline)
     if denial then return nil, core.error("busy", (denial.error.message:gsub("this attempt", "this call"))) end
 
@@ -37,7 +45,7 @@ return function(attempt)
     for name, value in next, options do adjusted[name] = value end
     adjusted.key = escape(options.key)
     adjusted.timeout = math.max(deadline - core.now(), 0)
-    if def.readers and def.readers[message[1]] then return send(def, spec, message, adjusted) end
+    if is_read then return send(def, spec, message, adjusted) end
 
     local pending <close> = setmetatable({
       lease = lease, def = def, bytes = attempt.lease.call_bytes, began = began, is_queued = true,

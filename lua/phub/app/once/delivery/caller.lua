@@ -117,6 +117,30 @@ function caller.call(call, hub, target, message, options)
   return values.result(answer.outcome)
 end
 
+---@class phub.once.keyed_cast
+---@field spec phub.hub_child_spec  with exactly_once
+---@field body string  the packed message
+---@field key string
+---@field key_lifetime number
+---@field origin? phub.once.origin
+---@field after? string  a key. A target that lacks it answers `busy`
+
+--- The same for a cast, whose result is `true` once it has run. 0.10.0 runs it as a call, whatever `after` says.
+---@param hub string
+---@param cast phub.once.keyed_cast
+---@param timeout number
+---@return any
+---@return phub.error?
+function caller.cast(hub, cast, timeout)
+  local began = core.now()
+  local envelope = values.envelope { op = "keyed", key = cast.key, body = cast.body, lifetime = cast.key_lifetime,
+    timeout = timeout, origin = cast.origin, owner = GATEWAY, cast = { after = cast.after } }
+  local answer, err = core.hub_call(hub, cast.spec, envelope, timeout)
+  if not answer then answer, err = resend(core.hub_call, hub, cast.spec, envelope, began, err) end
+  if not answer then return nil, err end
+  return values.result(answer.outcome)
+end
+
 local OWN_OPTIONS = { key = true, key_lifetime = true, timeout = true }
 
 -- A program may name any child, and only a server understands an envelope. hub:call checks and uses the other options.
