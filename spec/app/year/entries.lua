@@ -34,7 +34,7 @@ end
 
 entries.activities = collect("activities", {
   "calls", "relays", "keys", "data", "rows", "watches", "timers", "tasks", "code", "edits", "migrations", "sql",
-  "reads", "erasure", "streams", "stalls", "fences", "floods", "waits",
+  "reads", "erasure", "streams", "stalls", "fences", "floods", "waits", "casts",
 })
 entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations", "archives", "handovers" })
 

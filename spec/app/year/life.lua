@@ -38,6 +38,7 @@ local LAST_EVENT_MS = 1000 -- for a fault that is aimed at it
 ---@field has_alarm? boolean  `phub status` has shown a loss that is not accepted yet
 ---@field backup? year.backup  the last good one
 ---@field has_deployed? boolean
+---@field has_route_casts? boolean  whose keys last longer than the others
 ---@field is_code_final? boolean  all nodes run the last release
 local Life = {}
 Life.__index = Life

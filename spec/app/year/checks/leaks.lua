@@ -8,6 +8,7 @@ local leaks = {}
 
 local SPARE_PROCESSES = 5 -- a node's own services, that of world/passes.lua, and the one that counts
 local POLL_MS, LONGEST_METHOD_MS = 60000, 360000
+local CAST_KEY_MS = 3600000
 local COMMON_LETTER = "e" -- of the field names in states, journals and clocks
 
 -- `phub ps` would omit the types whose actors all sleep in the database.
@@ -67,6 +68,7 @@ function leaks.check(event)
   end
   delete_all(event)
   local deadline = event:now() + 3 * event.settings.key_lifetime + event.PATIENCE
+  if event.life.has_route_casts then deadline = deadline + 3 * CAST_KEY_MS end
   event:sleep(event.settings.key_lifetime)
   repeat
     event:sleep(POLL_MS)
