@@ -132,6 +132,8 @@ typedef enum ph_restore_wait {
 } ph_restore_wait;
 
 ph_restore_wait ph_hub_restore_wait(const ph_hub *h);
+/* True if the data in the hub's directory has begun with a restore, however long ago. */
+bool ph_hub_is_from_backup(const ph_hub *h);
 /* How many members a restored cluster lacks, if it has never had its founding_size. */
 size_t ph_hub_missing_founders(const ph_hub *h);
 

@@ -182,6 +182,13 @@ static int restore_end_load(lua_State *L) {
   return 1;
 }
 
+/* is_from_backup(hub) -> true if its directory has been restored */
+static int is_from_backup(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushboolean(L, hub && ph_hub_is_from_backup(hub->h));
+  return 1;
+}
+
 /* restore_wait(hub) -> the name of its ph_restore_wait or nil, and the names of absent loaders */
 static int restore_wait(lua_State *L) {
   static const char *const names[] = {
@@ -423,6 +430,7 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"restore_may_load", restore_may_load},
                                          {"restore_end_load", restore_end_load},
                                          {"restore_wait", restore_wait},
+                                         {"is_from_backup", is_from_backup},
                                          {"missing_founders", missing_founders},
                                          {"restore_directory", restore_directory},
                                          {"make_private_directory", make_private_directory},

@@ -29,7 +29,8 @@ typedef struct import {
   int function;     /* the index of a Lua function that replaces the database; 0: there is none */
   int first_folder; /* the index of its name */
   lph_pg pg;
-  ph_bodies *bodies; /* of a restore; may be NULL */
+  ph_bodies *bodies;          /* of a restore; may be NULL */
+  const char *last_statement; /* of the transaction; may be NULL */
   ph_buf filled, reply;
   source *sources;
   size_t count;
@@ -220,6 +221,11 @@ static void check_folders(import *x, int first, int last) {
   x->sources = memset(lua_newuserdatauv(x->L, size, 0), 0, size);
 }
 
+static int commit(import *x) {
+  int err = x->last_statement ? lph_pg_command(&x->pg, x->last_statement) : 0;
+  return err ? err : lph_pg_command(&x->pg, "commit");
+}
+
 /* `target` is NULL with a function. The source is argument 1, unless there are folders. */
 static int run(import *x, const char *target) {
   lua_State *L = x->L;
@@ -227,7 +233,7 @@ static int run(import *x, const char *target) {
   ph_buf_init(&x->filled, lph_env(x->ctx));
   ph_buf_init(&x->reply, lph_env(x->ctx));
   err = err ? fail(x, err, x->pg.why) : x->count ? export_folders(x) : export_batches(x);
-  if (!err && target && (err = lph_pg_command(&x->pg, "commit"))) fail(x, err, x->pg.why);
+  if (!err && target && (err = commit(x))) fail(x, err, x->pg.why);
   ph_buf_deinit(&x->filled);
   ph_buf_deinit(&x->reply);
   if (target) lph_pg_deinit(&x->pg);
@@ -279,6 +285,7 @@ int lph_backup_import(lua_State *L) {
   luaL_argcheck(L, x.hub_len > 0 && x.hub_len <= PH_MAX_ID, 2, "a hub's id expected");
   memcpy(x.hub, hub, x.hub_len);
   x.bodies = lph_opt_bodies(L, 4);
+  x.last_statement = luaL_optstring(L, 5, NULL);
   x.export.write = x.function ? pass_bytes : write_with_bodies;
   return run(&x, x.function ? NULL : luaL_checkstring(L, 3));
 }

@@ -14,9 +14,9 @@ int lph_storage_export(lua_State *L);
  * snapshots; see ph_export. omit(id) returns true. If one of them cannot be read, its number
  * follows the error, and fn has not been called. */
 int lph_snapshots_export(lua_State *L);
-/* backup_import(batches, hub id, target[, bodies]) -> as storage_import; see lph_batches. `target`
- * is a connection string, or a function that gets each request for the database instead, with its
- * stubs, and returns true. */
+/* backup_import(batches, hub id, target[, bodies[, sql]]) -> as storage_import; see lph_batches.
+ * `target` is a connection string, and `sql` then precedes the commit. Or it is a function that
+ * gets each request for the database instead, with its stubs, and returns true. */
 int lph_backup_import(lua_State *L);
 /* backup_mark(connection string, hub id, is_set) -> whether it has added a mark; or nil, err. See
  * lph_pg_mark. It blocks. */

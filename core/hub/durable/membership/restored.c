@@ -44,9 +44,13 @@ static bool admits_late_founder(const ph_hub *h) {
   return !ph__partitioned(&h->self) && 2 * (h->members.others + 1) > h->cfg.founding_size;
 }
 
+bool ph_hub_is_from_backup(const ph_hub *h) {
+  return h->durable.founding.restore.step != PH_RESTORE_NONE;
+}
+
 uint64_t ph__restore_flags(const ph_hub *h) {
   uint64_t flags = ph__load_flags(h);
-  if (h->durable.founding.restore.step != PH_RESTORE_NONE) flags |= PH_IS_FROM_BACKUP;
+  if (ph_hub_is_from_backup(h)) flags |= PH_IS_FROM_BACKUP;
   if (is_pending(h)) flags |= PH_RESTORE_IS_PENDING;
   if (admits_late_founder(h)) flags |= PH_ADMITS_LATE_FOUNDER;
   return flags;

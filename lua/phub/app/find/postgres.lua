@@ -6,6 +6,7 @@ local future = require "phub.future"
 local in_use = require "phub.app.in_use"
 local json = require "phub.json"
 local query = require "phub.app.find.query"
+local restored = require "phub.hub.restored"
 local sql = require "phub.app.find.sql"
 local task = require "phub.app.find.task"
 
@@ -187,6 +188,15 @@ end
 function postgres.states(hub_id, ids, deadline)
   return submit(hub_id,
     { run = read_states, request = ids, deadline = deadline, is_report = false, result = future.new() })
+end
+
+--- True if the hub has been restored from a backup.
+---@param hub_id string
+---@param deadline number
+---@return boolean?, phub.error?
+function postgres.is_restored(hub_id, deadline)
+  local function run(database, _, ms) return restored.read(database, ms) end
+  return submit(hub_id, { run = run, request = {}, deadline = deadline, is_report = false, result = future.new() })
 end
 
 return postgres

@@ -4,7 +4,11 @@ local core = require "phub.app.core"
 
 local allowed_hosts = {}
 
+--- Says why a restriction is in force, or returns nil while it is not. May wait.
+---@alias phub.restriction_condition fun(): string?
+
 local allowed ---@type table<string, true>?  nil: every host
+local condition ---@type phub.restriction_condition?
 local warned, warnings = {}, 0
 
 local MAX_WARNINGS = 100
@@ -27,8 +31,10 @@ function allowed_hosts.normalize(host)
 end
 
 ---@param hosts string[]  that `normalize` accepts
-function allowed_hosts.restrict(hosts)
+---@param only_if? phub.restriction_condition
+function allowed_hosts.restrict(hosts, only_if)
   allowed = {}
+  condition = only_if
   for _, host in ipairs(hosts) do allowed[assert(allowed_hosts.normalize(host))] = true end
 end
 
@@ -39,7 +45,10 @@ function allowed_hosts.refusal(url)
   if not allowed then return nil end
   local host = host_of(url) or "a malformed host"
   if allowed[host] then return nil end
-  local text = host .. " is unreachable, because --allow-host does not name it"
+  local cause = condition and condition()
+  if condition and not cause then return nil end
+  local text = ("%s is unreachable, because %s--allow-host does not name it")
+    :format(host, cause and cause .. " and " or "")
   if not warned[host] and warnings < MAX_WARNINGS then
     warned[host] = true
     warnings = warnings + 1

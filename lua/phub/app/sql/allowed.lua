@@ -6,6 +6,7 @@ local allowed = {}
 local DEFAULT_PORT = "5432"
 
 local targets ---@type table<string, true>?  nil: every database
+local condition ---@type phub.restriction_condition?
 
 --- The form in which targets are compared; nil for anything but HOST:PORT/NAME. HOST may be a socket's directory.
 ---@param target string
@@ -17,8 +18,10 @@ function allowed.normalize(target)
 end
 
 ---@param list string[]  that `normalize` accepts
-function allowed.restrict(list)
+---@param only_if? phub.restriction_condition
+function allowed.restrict(list, only_if)
   targets = {}
+  condition = only_if
   for _, target in ipairs(list) do targets[assert(allowed.normalize(target))] = true end
 end
 
@@ -29,11 +32,13 @@ local function split(text)
   return items
 end
 
---- Why the connection must not be made; nil if every server that libpq may try is allowed.
+--- Why the connection must not be made or used; nil if every server that libpq may try is allowed.
 ---@param native table  of core.sql_open
 ---@return string?
 function allowed.refusal(native)
   if not targets then return nil end
+  local cause = condition and condition()
+  if condition and not cause then return nil end
   local hosts, addresses = split(native:option "host"), split(native:option "hostaddr")
   local ports = split(native:option "port")
   for i = 1, math.max(#hosts, #addresses) do
@@ -41,8 +46,8 @@ function allowed.refusal(native)
     local target = ("%s:%s/%s"):format(addresses[i] or hosts[i] or "", port, native:option "dbname")
     if not targets[allowed.normalize(target)] then
       local may_show_password = target:find "@" -- libpq misreads a password with an unescaped @ or /
-      return (may_show_password and "the database" or target) ..
-        " is unreachable, because --allow-database does not name it"
+      return ("%s is unreachable, because %s--allow-database does not name it")
+        :format(may_show_password and "the database" or target, cause and cause .. " and " or "")
     end
   end
 end

@@ -2,6 +2,7 @@
 --
 -- A pool has `size` places. A connection takes one from its first packet until its backend has ended, which may be long
 -- after the socket was closed (backends.lua). Background processes connect, so a caller takes what comes free first.
+local allowed = require "phub.app.sql.allowed"
 local backends = require "phub.app.sql.backends"
 local background = require "phub.internal.background"
 local connections = require "phub.app.sql.connection"
@@ -218,6 +219,8 @@ function Lease:await(ms)
     if pool.connecting > 0 then await_answer(self, deadline + pool.failover_ms) end
     if self.position then return nil, timeout_error(pool) end
     if self.error then return nil, self.error end
+    local refusal = allowed.refusal(self.connection.native) -- a restore may have followed the connect
+    if refusal then return nil, core.error("noconnection", refusal) end
     if check_connection(self) then deadline = deadline + REPLACEMENT_MS end
     if self.connection then return true end
     enqueue(self, true)

@@ -1,5 +1,6 @@
 -- A restore into PostgreSQL. No node starts a hub that is marked, and the transaction that fills it removes the mark.
 local core = require "phub.core"
+local restored = require "phub.hub.restored"
 
 local database = {}
 
@@ -34,7 +35,8 @@ end
 function Database:fill(source)
   local refusal = not self.hub and self:mark(source.hub)
   if refusal then return nil, refusal end
-  local ok, err = core.backup_import(source:batches "writing to the database", source.hub, self.url, source.bodies)
+  local batches = source:batches "writing to the database"
+  local ok, err = core.backup_import(batches, source.hub, self.url, source.bodies, restored.statement(source.hub))
   if ok then return true end
   return nil, err
 end

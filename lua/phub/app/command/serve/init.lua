@@ -2,6 +2,7 @@
 local allowed_databases = require "phub.app.sql.allowed"
 local allowed_hosts = require "phub.app.http.allowed_hosts"
 local command = require "phub.command"
+local explain_restore = require "phub.app.command.serve.restored"
 local limit_options = require "phub.app.gateway.base.limit_options"
 local out = require "phub.command.base.print"
 local run = require "phub.command.run"
@@ -153,6 +154,10 @@ end
 ---@return string? problem
 local function load_program(given)
   if given.dev then require "phub.core".show_values() end
+  if given.dev then
+    allowed_hosts.restrict({}, explain_restore)
+    allowed_databases.restrict({}, explain_restore)
+  end
   if given[HOSTS] then allowed_hosts.restrict(given[HOSTS]) end
   if given[HOSTS] or given[DATABASES] then allowed_databases.restrict(given[DATABASES] or {}) end
   local directory = given[1]:match "^.*/" or "./"
@@ -322,6 +327,7 @@ Starts a node as phub run does, runs FILE, and then starts its actors and a gate
 The gateway needs PHUB_GATEWAY_SECRET (at least 32 bytes), or else --dev or --trust-local, for only local requests.
 PHUB_GATEWAY_SECRET_FILE may name a file with it. PHUB_GATEWAY_SECRET_2 and PHUB_COOKIE_2 are accepted too.
 With a secret and without --dev, a new storage needs --storage.
+With --dev, a restored storage reaches only what --allow-host and --allow-database name.
 With -n, the nodes use consecutive ports, and each has a subdirectory of the storage. With --join, they need --zone.]],
   arguments = run.arguments,
   least = run.least,
