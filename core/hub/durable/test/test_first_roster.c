@@ -37,7 +37,7 @@ static void leave_empty_rosters(sc *s, const char *nodes) {
     ph__durable_closes(hub_of(s, *at));
     ph__kick(hub_of(s, *at));
   }
-  hs_ms(s->w, 200);
+  hs_ms(s->w, SETTLE_MS);
   sc_crash(s, nodes);
 }
 
@@ -49,7 +49,7 @@ static sc *with_a_count(int nodes) {
   return s;
 }
 
-/* Each side takes itself for all voters, and its roster changes no more. */
+/* Each side takes itself for all voters, so both can write. */
 static void split(sc *s) {
   sc_partition(s, "02|1");
   sc_await_view(s, "1");
@@ -89,7 +89,7 @@ static void directories_without_forks_get_voters_and_report_nothing(void **state
   sc_free(s);
 }
 
-/* The fork is on each node in turn, so that the proposer has it once. */
+/* The side that has claimed last continues. Node 0 proposes the roster. */
 static void a_fork_is_reported_and_kept(void **state) {
   (void)state;
   for (int is_on_proposer = 0; is_on_proposer < 2; is_on_proposer++) {
