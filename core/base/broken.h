@@ -192,6 +192,7 @@
   X(MISSED_CLUSTER, "a single node gives way to nodes that have not waited for it", \
     "the older states are dropped") \
   X(HEAL_IN_MEMORY, "clusters without a storage refuse each other", "a partition never heals") \
+  X(GUESTS, "a member without a storage gets a vote", "states wait for a script that has exited") \
   X(FIRST_MAJORITY, "a minority votes for a first roster", "one cluster has two rosters") \
   X(FIRST_FORKS, "a first roster drops forks like ancestors", "a fork is lost silently") \
   X(FIRST_ENDS, "a first roster keeps the claims of ended starts", "a stopped child runs again") \

@@ -123,6 +123,24 @@ describe("a hub on a node, with neither a storage nor storage = false,", functio
       await_probe(200)
     end
   end)
+
+  it("gets no vote and no saving children beside a member with a storage, which outlives its crash", function()
+    c = cluster.start(1, { env = UNSET, hub = ('{ hub_id = "h", storage = %q }'):format(folders.new()) })
+    local function add_to_all(node, expected)
+      for n = 1, 12 do
+        for _, kind in ipairs { "durable", "saving" } do assert.equal(expected, add(node, kind, kind .. n)) end
+      end
+    end
+    add_to_all(c[1], 1)
+    local script = c:add { hub = '{ hub_id = "h" }' }
+    c:settle()
+    add_to_all(script, 2)
+    for n = 1, 12 do assert.equal(1, add(c[1], "durable", "new" .. n)) end
+    assert.equal("incompatible_strategies", eval(script, [[
+      return select(2, phub.migrate_child("h", "durable1", phub.node.self())).code ]]))
+    script:kill()
+    add_to_all(c[1], 3)
+  end)
 end)
 
 describe("a program", function()

@@ -73,6 +73,12 @@ static inline uint64_t ph__durable_cluster_id(const ph_durable *d) {
 static inline uint64_t ph__durable_roster_number(const ph_durable *d) {
   return d->roster.number;
 }
+static inline ph_roster_state ph__durable_roster_state(const ph_durable *d) {
+  return d->roster.state;
+}
+static inline bool ph__durable_has_guests(const ph_durable *d) {
+  return d->peers.has_guests;
+}
 static inline size_t ph__durable_voters(const ph_durable *d) {
   return ph_buf_size(&d->roster.members) / sizeof(uint64_t);
 }

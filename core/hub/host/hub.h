@@ -90,6 +90,7 @@ typedef struct ph_hub_config { /* times in ms */
   bool observes;         /* it runs no children, and has no say: members/members.h */
   bool waives_leases;    /* `leases = false`: see quorum/waiver.c */
   bool has_vote_count;   /* `initial_cluster_size` is given, so its default of 1 is no guess */
+  bool needs_storage;    /* nobody has chosen memory instead: see durable/peers/guests.c */
   uint32_t max_restarts; /* dsup_* */
   uint64_t max_seconds;
   bool restart_all; /* dsup_limit_action */

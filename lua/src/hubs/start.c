@@ -51,7 +51,9 @@ static void read_config(lua_State *L, int idx, ph_hub_config *c) {
   c->waives_leases = lua_toboolean(L, -1);
   lua_getfield(L, idx, "has_vote_count");
   c->has_vote_count = lua_toboolean(L, -1);
-  lua_pop(L, 4);
+  lua_getfield(L, idx, "needs_storage");
+  c->needs_storage = lua_toboolean(L, -1);
+  lua_pop(L, 5);
   c->shutdown_timeout = field_ms(L, idx, "dsup_shutdown_timeout");
   c->max_concurrent_starts = field_count(L, idx, "max_concurrent_starts");
   c->founding_timeout = field_ms(L, idx, "founding_timeout");

@@ -16,6 +16,7 @@
 #define LOSSES   "core/hub/durable/test/test_losses"
 #define MAJORITY "core/hub/durable/test/test_majority"
 #define FIRST    "core/hub/durable/test/test_first_roster"
+#define GUESTS   "core/hub/durable/test/test_guests"
 #define SLEEP    "core/hub/durable/test/test_sleep"
 #define BUDGET   "core/hub/durable/test/test_budget"
 #define AHEAD    "core/hub/durable/test/test_ahead"
@@ -203,6 +204,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
         TEST(FOUNDING, of_a_partition_only_the_majority_founds_whatever_the_founding_size),
     [PH_BREAK_FOUND_AGAIN] =
         TEST(FOUNDING, a_minority_does_not_replace_a_founder_whose_roster_it_has_missed),
+    [PH_BREAK_GUESTS] = TEST(GUESTS, a_server_goes_on_after_a_guest_has_crashed),
     [PH_BREAK_FIRST_MAJORITY] =
         TEST(FIRST, a_minority_gets_no_first_roster_and_names_the_absent_nodes),
     [PH_BREAK_FIRST_FORKS] = TEST(FIRST, a_fork_is_reported_and_kept),

@@ -53,7 +53,7 @@ static size_t needs(ph_hub *h) {
   size_t stayers = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     if (ph__is_responsive(p) && !p->member->leaving && may_have_quorum(h, p->member) &&
-        !ph__is_dead(p)) {
+        !ph__is_dead(p) && !p->is_guest) {
       stayer = p;
       stayers++;
     }

@@ -84,7 +84,7 @@ static replication replication_of(ph_hub *h, const ph_reg *reg) {
 /* ---- All states */
 
 static bool can_have_replicas(const ph_hub *h) {
-  return h->durable.roster.number && h->members.others > 0;
+  return h->durable.roster.number && ph__count_residents(h) > 1;
 }
 
 /* The usual case, which takes no look at the registers. */
@@ -134,7 +134,8 @@ static bool can_vote(const ph_hub *h) {
 /* A member without a quorum counts, because it may be about to get one through this node. */
 static bool has_two_disks(const ph_hub *h) {
   size_t fit = 0;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) fit += is_healthy(p) && !p->member->leaving;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    fit += is_healthy(p) && !p->member->leaving && !p->is_guest;
   return fit >= 2;
 }
 
@@ -211,7 +212,7 @@ static bool is_roster_current(const ph_hub *h) {
     if (ph__is_dead(p) && !has_absent_successor(h, p)) return false;
     if (ph__is_responsive(p) && !ph__is_ready(h, p)) return false;
   }
-  return self->voter;
+  return self->voter || self->is_guest;
 }
 
 bool ph__has_all_claims(const ph_hub *h) {

@@ -48,9 +48,10 @@ bool ph__has_undrained_pair(const ph_hub *h) {
 /* Without a second, nothing is acknowledged while a second could be had. */
 bool ph__may_be_alone(const ph_hub *h) {
   if (ph__roster_size(h) > 1 || !h->durable.peers.self->voter) return false;
-  PH_EACH(const ph_member, m, &h->members.all, all)
-    if (m->phase == PH_INCLUDED && m->standing != PH_SEALED && !m->leaving && !ph__partitioned(m))
-      return false;
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    bool is_reachable = m->phase == PH_INCLUDED && m->standing != PH_SEALED && !ph__partitioned(m);
+    if (is_reachable && !m->leaving && !ph__is_guest(m)) return false;
+  }
   return true;
 }
 
@@ -158,5 +159,5 @@ bool ph__is_replicated(const ph_hub *h, const ph_row *r) {
   const ph_claim *c = r->reg->claims;
   if (!c || !(c->flags & PH_CLAIM_COMMITTED) || !stays(h, c->epoch.owner)) return false;
   if (ph__is_pair_in_one_zone(h, &c->epoch) && ph__has_two_fit_zones(h)) return false;
-  return c->epoch.second ? stays(h, c->epoch.second) : !ph__others_stay(h);
+  return c->epoch.second ? stays(h, c->epoch.second) : !ph__other_residents_stay(h);
 }

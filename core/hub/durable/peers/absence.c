@@ -109,7 +109,7 @@ bool ph__outnumbers_absent(const ph_hub *h) {
   size_t absent = count_silent_targets(h);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     absent += ph__is_lost(p) && !PH_BROKEN(LOST_MEMBERS);
-  return h->members.others + 1 > absent;
+  return ph__count_residents(h) > absent;
 }
 
 /* A peer that has just returned may yet bring the end of the copy's start. Under a quorum strategy,

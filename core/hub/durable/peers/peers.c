@@ -22,6 +22,7 @@ static bool has_non_voter(const ph_hub *h) {
 
 void ph__membership_changed(ph_hub *h) {
   h->durable.peers.has_non_voter = has_non_voter(h);
+  ph__guests_update(h);
   ph__zones_update(h);
   h->durable.peers.signals |= PH_SIGNAL_REVIEW | PH_SIGNAL_RECHECK;
   ph__kick(h);

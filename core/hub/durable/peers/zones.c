@@ -36,7 +36,7 @@ ph_zone_share ph__largest_zone_share(const ph_hub *h, const ph_buf *roster) {
 }
 
 static bool may_be_in_pair(const ph_hub *h, const ph_peer *p) {
-  return ph__has_voters(h) ? p->voter : p->member != NULL;
+  return ph__has_voters(h) ? p->voter : p->member && !p->is_guest;
 }
 
 static ph_zone_rule choose_rule(const ph_hub *h) {
