@@ -53,7 +53,7 @@ static ph_linger_inputs gather_inputs(const ph_hub *h, const ph_child *c) {
   const ph_handle *handle = &s->handle;
   uint64_t left_at = h->quorum.left_at;
   ph_linger_inputs in = {
-      .handle = (ph_handle_state)handle->state,
+      .handle = handle->state,
       .is_blocked = handle->blocked,
       .is_exclusive = handle->backend->excludes,
       .has_roster = ph__has_voters(h),

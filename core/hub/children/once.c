@@ -259,7 +259,7 @@ void ph_child_set_activity(ph_child *c, ph_activity activity) {
     if (instance->is_overdue && (c->reads || c->state == PH_CH_STOPPING))
       wait_at_most(c, c->spec->shutdown);
   }
-  instance->activity = (uint8_t)activity;
+  instance->activity = activity;
   if (activity == PH_ACTIVITY_CALLBACK) return;
   bool is_suspended = activity == PH_ACTIVITY_SUSPENDED;
   bool signals = instance->signal_waits || is_suspended;

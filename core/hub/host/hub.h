@@ -351,7 +351,7 @@ typedef struct ph_op_options {
   uint64_t asker;     /* a pid or ref for ph_is_asking; 0: nobody will ask */
 } ph_op_options;
 
-typedef enum { PH_ROW_WAITS, PH_ROW_DONE, PH_ROW_ERROR } ph_op_status;
+typedef enum ph_op_status : uint8_t { PH_ROW_WAITS, PH_ROW_DONE, PH_ROW_ERROR } ph_op_status;
 typedef struct ph_op_row { /* read it after done, or when submit refused */
   ph_op_status status;
   const char *id;

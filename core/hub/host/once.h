@@ -82,7 +82,7 @@ uint64_t ph_child_opening(ph_child *c);
 void ph_child_expect_rollback(ph_child *c);
 
 /* What a child is doing decides how long a move or a shutdown waits for it. */
-typedef enum ph_activity {
+typedef enum ph_activity : uint8_t {
   PH_ACTIVITY_IDLE,
   PH_ACTIVITY_CALLBACK, /* the signal to shut down waits, for at most the child's `shutdown` */
   PH_ACTIVITY_STEP,     /* a step runs, or its result is not saved: see ph_child_begin_step */

@@ -20,7 +20,11 @@ void ph_hub_measure_uptime(ph_hub *h, uint64_t ms);
 uint64_t ph_hub_declare_type(ph_hub *h, ph_key name, uint64_t version);
 
 /* For how long the row of a durable child was seen to be locked or failing. */
-typedef enum ph_hold_up { PH_HOLD_UP_NONE, PH_HOLD_UP_BRIEF, PH_HOLD_UP_LASTING } ph_hold_up;
+typedef enum ph_hold_up : uint8_t {
+  PH_HOLD_UP_NONE,
+  PH_HOLD_UP_BRIEF,
+  PH_HOLD_UP_LASTING
+} ph_hold_up;
 
 /* The worst hold-up since the last call. */
 ph_hold_up ph_child_take_hold_up(const ph_child *c);

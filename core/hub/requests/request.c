@@ -62,7 +62,7 @@ void ph__req_end(ph_hub *h, ph_req *q, ph_op_status status) {
   else
     h->mail.own_answered = true; /* messages may wait for a row to change */
   ph__req_enter(q, PH_REQ_DONE);
-  q->status = (uint8_t)status;
+  q->status = status;
   q->op->unsettled--;
 }
 

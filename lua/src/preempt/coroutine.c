@@ -150,7 +150,7 @@ static resumed resume(lua_State *L, lph_ctx *ctx, lua_State *co, int nargs, lph_
   lph_level level;
   lph_level_enter(ctx, &level, co, L);
   lph_level_inherit_search(ctx, &level);
-  level.manner = (uint8_t)manner;
+  level.manner = manner;
   int status = lua_resume(co, L, nargs, &n);
   if (lph_level_leave(ctx, &level)) {
     lua_pop(co, n);

@@ -33,7 +33,7 @@ lph_task *lph_task_get(lph_ctx *ctx, lph_kind kind) {
   } else if (!(t = task_new(ctx))) {
     return NULL;
   }
-  t->kind = (uint8_t)kind;
+  t->kind = kind;
   lph_task_becomes(t, LPH_READY);
   ph_list_init(&t->list);
   if (!lua_gethook(ctx->main) && !lua_gethook(t->L)) return t;

@@ -24,7 +24,7 @@ void lph_check_transition(const lph_task *t, lph_state to);
 
 static inline void lph_task_becomes(lph_task *t, lph_state state) {
   if (PH_CHECKED) lph_check_transition(t, state);
-  t->state = (uint8_t)state;
+  t->state = state;
 }
 
 static inline bool lph_may_resume(const lph_task *t, lph_resumer_kind who) {

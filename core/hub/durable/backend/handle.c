@@ -7,7 +7,7 @@ void ph__handle_enter(ph_handle *handle, ph_handle_state state) {
       [PH_HANDLE_OPENING] = 1 << PH_HANDLE_OPEN | 1 << PH_HANDLE_SUPERSEDED | ENDS,
       [PH_HANDLE_OPEN] = ENDS};
   PH_ASSERT(permitted[handle->state] >> state & 1);
-  handle->state = (uint8_t)state;
+  handle->state = state;
   ph__row_dirty(handle->hub, handle->row);
   handle->changed(handle);
 }

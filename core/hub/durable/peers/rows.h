@@ -31,7 +31,7 @@ typedef enum ph_register_row {
   PH_R_FED        /* token, whether the part is taken */
 } ph_register_row;
 
-typedef enum ph_sync {
+typedef enum ph_sync : uint8_t {
   PH_SYNC_NONE,  /* nothing has changed */
   PH_SYNC_USUAL, /* as the storage is configured */
   PH_SYNC_ALWAYS /* other copies are dropped for this write */

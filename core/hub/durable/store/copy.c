@@ -97,7 +97,7 @@ void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old) {
 
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind) {
   if (c->reg) h->durable.registers.imports -= ph__is_import(c);
-  c->kind = (uint8_t)kind;
+  c->kind = kind;
   if (c->reg) count_import(h, c);
   ph__copy_changed(h, c);
 }

@@ -13,6 +13,13 @@
 typedef struct ph_writer ph_writer; /* private to paxos/ */
 typedef void ph_record_fn(void *ctx, ph_record_kind kind, const char *name, size_t n);
 
+typedef enum ph_register_list : uint8_t {
+  PH_UNLISTED,
+  PH_UNATTENDED, /* no node holds a child for it */
+  PH_TOMBSTONES,
+  PH_PURGING
+} ph_register_list;
+
 typedef struct ph_reg { /* ph_row.reg: freed by ph__durable_look once it is empty */
   ph_list list;         /* in one of the lists of ph_registers, or in none */
   ph_row *row;
@@ -20,17 +27,10 @@ typedef struct ph_reg { /* ph_row.reg: freed by ph__durable_look once it is empt
   ph_copy *copies;   /* each one that is not imported has its claim */
   ph_writer *writer; /* belongs to paxos */
   uint32_t pulled;   /* belongs to membership: the last transfer that has named it */
-  uint8_t listed;    /* ph_register_list */
-  uint8_t age;       /* seconds in `unattended`, up to 2 */
-  bool was_ruined;   /* a holder has announced that, and no claim has committed since */
+  ph_register_list listed;
+  uint8_t age;     /* seconds in `unattended`, up to 2 */
+  bool was_ruined; /* a holder has announced that, and no claim has committed since */
 } ph_reg;
-
-typedef enum ph_register_list {
-  PH_UNLISTED,
-  PH_UNATTENDED, /* no node holds a child for it */
-  PH_TOMBSTONES,
-  PH_PURGING
-} ph_register_list;
 
 typedef struct ph_registers {
   uint64_t digest[PH_BUCKETS], top;

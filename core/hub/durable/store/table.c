@@ -50,7 +50,7 @@ void ph__register_list(ph_hub *h, ph_reg *reg, ph_register_list list) {
   ph_registers *all = &h->durable.registers;
   if (reg->listed == list) return;
   all->tombstones += (size_t)(list == PH_TOMBSTONES) - (size_t)(reg->listed == PH_TOMBSTONES);
-  reg->listed = (uint8_t)list;
+  reg->listed = list;
   reg->age = 0;
   ph_list_remove(&reg->list);
   if (list != PH_UNLISTED) ph_list_push(&all->lists[list], &reg->list);

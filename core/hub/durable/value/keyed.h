@@ -15,17 +15,9 @@
 
 enum { PH_RECORD_IS_LARGE = 255 }; /* as `used`: the room holds a pointer to the value */
 
-typedef struct ph_keyed_record {
-  uint64_t hash; /* of the key, seeded with ph_keyed.seed */
-  uint32_t key_len;
-  uint8_t room, used; /* bytes behind the key, for a small value */
-  uint8_t section;    /* ph_section */
-  uint8_t key[];
-} ph_keyed_record;
-
 /* Each section has its own index, so reading one costs nothing for the size of the others. The
  * first byte of a binary key selects the section (doc/dev/once_protocol.md). */
-typedef enum ph_section {
+typedef enum ph_section : uint8_t {
   PH_SECTION_STATE,    /* read together with the state, like timers */
   PH_SECTION_MESSAGES, /* entries of the journal, the outbox and receipts */
   PH_SECTION_KEYS,     /* idempotency keys; the bulk begins here */
@@ -34,6 +26,14 @@ typedef enum ph_section {
   PH_SECTION_SEGMENTS,
   PH_SECTIONS
 } ph_section;
+
+typedef struct ph_keyed_record {
+  uint64_t hash; /* of the key, seeded with ph_keyed.seed */
+  uint32_t key_len;
+  uint8_t room, used; /* bytes behind the key, for a small value */
+  ph_section section;
+  uint8_t key[];
+} ph_keyed_record;
 
 typedef struct ph_keyed_section {
   ph_index records;
