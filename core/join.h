@@ -35,11 +35,11 @@ typedef struct ph_join {
 } ph_join;
 
 void ph_join_init(ph_join *j, ph_rt *rt);
-int ph_join_track(ph_join *j, const char *target) PH_MUST_CHECK; /* adds to the join list */
+[[nodiscard]] int ph_join_track(ph_join *j, const char *target); /* adds to the join list */
 void ph_join_forget_targets(ph_join *j);
 /* Another target, which ph_rt_join was called for. The first one begins the wait, of at most
  * wait_ms. */
-int ph_join_add(ph_join *j, const char *target, uint64_t wait_ms) PH_MUST_CHECK;
+[[nodiscard]] int ph_join_add(ph_join *j, const char *target, uint64_t wait_ms);
 /* an event of the cluster machine, before the node gets it */
 void ph_join_event(ph_join *j, const ph_record *e, const uint8_t *p);
 void ph_join_over(ph_join *j); /* hubs hold back no longer */

@@ -25,14 +25,14 @@ uint64_t ph_world_now(const ph_world *w); /* ns */
 ph_memnet *ph_world_net(ph_world *w);
 
 /* Adds a host where nothing runs yet; its number, or PH_ENOMEM. */
-int ph_world_host(ph_world *w) PH_MUST_CHECK;
+[[nodiscard]] int ph_world_host(ph_world *w);
 /* An OS process begins there, with memory and log of `env`. step(ctx) is called whenever the
  * runtime is due, and calls ph_rt_step(rt, 0); it may crash its own host, and free the runtime. */
-int ph_world_begin(ph_world *w, int host, const ph_env *env, void (*step)(void *ctx),
-                   void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph_world_begin(ph_world *w, int host, const ph_env *env, void (*step)(void *ctx),
+                                 void *ctx);
 /* ... and its runtime, one a process */
-int ph_world_rt(ph_world *w, int host, const ph_sys_host *sys_host, const ph_hub_host *hub_host,
-                ph_rt **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_world_rt(ph_world *w, int host, const ph_sys_host *sys_host,
+                              const ph_hub_host *hub_host, ph_rt **out);
 /* Its process was killed. The runtime is the caller's, who frees it; nobody hears of that. */
 void ph_world_crash(ph_world *w, int host);
 void ph_world_pause(ph_world *w, int host, bool paused); /* as SIGSTOP and SIGCONT do */

@@ -17,7 +17,7 @@ typedef struct ph_buf {
 void ph_buf_init(ph_buf *b, const ph_env *env); /* allocates nothing */
 void ph_buf_deinit(ph_buf *b);                  /* frees; may be called twice */
 void ph_buf_reset(ph_buf *b);                   /* empties, keeps up to 64 KiB of capacity */
-int ph_buf_append(ph_buf *b, const void *p, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_buf_append(ph_buf *b, const void *p, size_t n);
 /* room for n more bytes at the end, without changing len; NULL when out of memory */
 uint8_t *ph_buf_reserve(ph_buf *b, size_t n);
 void ph_buf_consume(ph_buf *b, size_t n); /* drops n bytes from the front */

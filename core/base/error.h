@@ -82,8 +82,6 @@ enum {
 #undef PH_ERROR_ENUM
 };
 
-#define PH_MUST_CHECK __attribute__((warn_unused_result))
-
 /* The string that Lua sees as `err.code` ("unknown" for a number not in the table). */
 const char *ph_err_code(int err);
 /* One readable phrase for the code. */

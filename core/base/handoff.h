@@ -25,11 +25,11 @@ typedef struct ph_handoff {
   _Atomic uint64_t pending; /* bytes in filling */
 } ph_handoff;
 
-int ph_handoff_init(ph_handoff *h, const ph_env *env) PH_MUST_CHECK;
+[[nodiscard]] int ph_handoff_init(ph_handoff *h, const ph_env *env);
 void ph_handoff_deinit(ph_handoff *h);
 /* appends a record of two pieces of bytes (either may be empty); PH_ETOOLARGE past 4 GiB */
-int ph_handoff_put(ph_handoff *h, uint32_t type, uint64_t a, uint64_t b, const void *p, size_t n,
-                   const void *p2, size_t n2) PH_MUST_CHECK;
+[[nodiscard]] int ph_handoff_put(ph_handoff *h, uint32_t type, uint64_t a, uint64_t b,
+                                 const void *p, size_t n, const void *p2, size_t n2);
 size_t ph_handoff_pending(ph_handoff *h); /* bytes waiting, without the lock */
 /* Takes all that waits; then ph_handoff_next gives record after record (valid until the next take).
  * True when there are records to walk; records of the last take not walked yet come first. */

@@ -68,7 +68,7 @@ static inline void *ph_index_find(const ph_index *ix, uint64_t hash, ph_index_eq
   return ph__table_find(&ix->t[1], hash, eq, key);
 }
 /* adds an item that is not in the index; after a failure nothing has changed */
-int ph_index_put(ph_index *ix, uint64_t hash, void *item) PH_MUST_CHECK;
+[[nodiscard]] int ph_index_put(ph_index *ix, uint64_t hash, void *item);
 /* adds a new item of so many bytes, all 0, to be freed by ph_free; NULL: no memory */
 void *ph_index_new(ph_index *ix, uint64_t hash, size_t size);
 /* Removes exactly this pointer, put with this hash; false when it is not there. Never fails for

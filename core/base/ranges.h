@@ -28,7 +28,7 @@ void ph_ranges_init(ph_ranges *s, const ph_env *env); /* allocates nothing */
 void ph_ranges_deinit(ph_ranges *s);
 /* 1: some of these numbers are new; 0: none is; PH_ENOMEM: nothing has changed. UINT64_MAX is no
  * number of a set (PH_EINVAL), so that there is always a next one to go on from. */
-int ph_ranges_add(ph_ranges *s, ph_range r, ph_range_changed changed, void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph_ranges_add(ph_ranges *s, ph_range r, ph_range_changed changed, void *ctx);
 bool ph_ranges_has(const ph_ranges *s, uint64_t n);
 /* The first range that ends at `from` or later; false: there is none. */
 bool ph_ranges_next(const ph_ranges *s, uint64_t from, ph_range *out);

@@ -8,6 +8,6 @@
 #include "base/error.h"
 
 /* Runs body(arg). out: for pthread_join; NULL: the thread is detached. Else PH_ENOMEM. */
-int ph_thread_start(pthread_t *out, size_t stack, void *(*body)(void *), void *arg) PH_MUST_CHECK;
+[[nodiscard]] int ph_thread_start(pthread_t *out, size_t stack, void *(*body)(void *), void *arg);
 
 #endif

@@ -41,7 +41,7 @@ static inline bool ph_timer_armed(const ph_timer *t) {
 }
 /* Arms, or moves an armed timer; due = PH_NEVER stops it. Moving never fails. A due time already
  * reached by the run under way becomes the nanosecond after it. */
-int ph_timer_start(ph_timers *ts, ph_timer *t, uint64_t due) PH_MUST_CHECK;
+[[nodiscard]] int ph_timer_start(ph_timers *ts, ph_timer *t, uint64_t due);
 void ph_timer_stop(ph_timers *ts, ph_timer *t);
 static inline uint64_t ph_timers_next(const ph_timers *ts) {
   return ts->count ? ts->heap[0].due : PH_NEVER;

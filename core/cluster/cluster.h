@@ -89,8 +89,8 @@ typedef void (*ph_emit)(void *ctx, uint32_t type, uint64_t a, uint64_t b, const 
 
 /* Listens and announces the name; takes over t->ev. Errors: PH_ENOMEM, PH_EINVAL, PH_EIO, and what
  * listen returns. */
-int ph_cluster_new(const ph_env *env, ph_transport *t, const ph_cluster_config *cfg, ph_emit emit,
-                   void *ctx, ph_cluster **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_cluster_new(const ph_env *env, ph_transport *t, const ph_cluster_config *cfg,
+                                 ph_emit emit, void *ctx, ph_cluster **out);
 void ph_cluster_free(ph_cluster *c); /* closes at once, tells nobody, emits nothing */
 const char *ph_cluster_address(const ph_cluster *c); /* "host:port" listened on */
 /* Call ph_cluster_turn after one or more commands: what they wrote leaves there. Errors: PH_EINVAL

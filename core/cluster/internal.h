@@ -503,8 +503,8 @@ void ph__edges_forget(ph__node *node);
 void ph__edges_renew(ph_cluster *c); /* this node's key is another one now */
 /* What the node says, all of it (whole) or what has changed; changes the order of the keys. After
  * an error nothing has changed. */
-int ph__edges_set(ph__node *node, bool whole, uint64_t *added, size_t added_n, uint64_t *removed,
-                  size_t removed_n) PH_MUST_CHECK;
+[[nodiscard]] int ph__edges_set(ph__node *node, bool whole, uint64_t *added, size_t added_n,
+                                uint64_t *removed, size_t removed_n);
 bool ph__edge(const ph__node *node, const ph__node *to); /* does it say so? */
 bool ph__edge_to_self(const ph__node *node);
 /* how many with a name before this node's do both say to be linked to? */

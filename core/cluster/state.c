@@ -52,7 +52,7 @@ static uint64_t get(const uint8_t *p) {
 static void put(ph_buf *b, uint64_t x) {
   uint8_t bytes[KEY];
   for (int i = 0; i < KEY; i++) bytes[i] = (uint8_t)(x >> (8 * i));
-  (void)!ph_buf_append(b, bytes, KEY);
+  (void)ph_buf_append(b, bytes, KEY);
 }
 
 /* c->keys becomes a field of the message being written */

@@ -30,7 +30,7 @@ void ph_memnet_env(ph_memnet *m, int host, const ph_env *base, ph_env *out);
 
 /* A name that leads to several hosts, as one in DNS may: "<name>:<any port>". A dial tries one of
  * them, drawn at random. hosts: at most 8; n 0: it leads nowhere any more. */
-int ph_memnet_name(ph_memnet *m, const char *name, const int *hosts, int n) PH_MUST_CHECK;
+[[nodiscard]] int ph_memnet_name(ph_memnet *m, const char *name, const int *hosts, int n);
 
 /* A host: its number is its address ("mem:<host>", with or without ":<any port>"). The transport is
  * owned by the memnet. Names announced by any host are found by all of them, the last announcer of
@@ -41,9 +41,9 @@ int ph_memnet_name(ph_memnet *m, const char *name, const int *hosts, int n) PH_M
  * that, gets PH_ECLOSED, as after a reset of TCP. The crashed host gets no callback any more. Its
  * transport and connections may still be used, so that what ran there can be freed after the crash:
  * `close` works, the rest fails with PH_ECLOSED. A restart gives the host a new transport. */
-int ph_memnet_host(ph_memnet *m, ph_transport **out) PH_MUST_CHECK; /* host number, or error */
+[[nodiscard]] int ph_memnet_host(ph_memnet *m, ph_transport **out); /* host number, or error */
 void ph_memnet_crash(ph_memnet *m, int host);
-int ph_memnet_restart(ph_memnet *m, int host, ph_transport **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_memnet_restart(ph_memnet *m, int host, ph_transport **out);
 
 void ph_memnet_delay(ph_memnet *m, int a, int b, uint64_t min_us,
                      uint64_t max_us); /* default 50..200 */

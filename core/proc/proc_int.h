@@ -52,7 +52,7 @@ int ph__exit_signal(ph_proc *to, ph_pid from, ph_bytes *reason, unsigned flags, 
 static inline bool ph__deaf(const ph_proc *p, ph_class cls) {
   return p->killed && cls == PH_C_CALL;
 }
-int ph__link_add(ph_proc *p, ph_pid other, ph_nodeent *e, ph_link **out) PH_MUST_CHECK;
+[[nodiscard]] int ph__link_add(ph_proc *p, ph_pid other, ph_nodeent *e, ph_link **out);
 ph_link *ph__link_find(ph_proc *p, ph_pid other);
 void ph__link_remove(ph_link *l, bool free_it); /* one side's record, out of all lists */
 /* p has ended */
@@ -63,12 +63,12 @@ void ph__links_lost(ph_sys *s, ph_nodeent *e);
 /* monitor.c */
 uint64_t ph__ref_hash(const ph_sys *s, ph_ref ref);
 ph_refobj *ph__ref_find(ph_sys *s, ph_ref ref);
-int ph__ref_put(ph_sys *s, ph_refobj *o) PH_MUST_CHECK;
+[[nodiscard]] int ph__ref_put(ph_sys *s, ph_refobj *o);
 void ph__ref_remove(ph_sys *s, ph_refobj *o); /* out of the index and of all lists */
 void ph__refobj_init(ph_refobj *o, ph_refkind kind, ph_ref ref, ph_pid target);
 /* a remote node's monitor or call on the local p */
-int ph__remote_monitor(ph_sys *s, ph_nodeent *e, ph_proc *p, ph_ref ref,
-                       bool is_call) PH_MUST_CHECK;
+[[nodiscard]] int ph__remote_monitor(ph_sys *s, ph_nodeent *e, ph_proc *p, ph_ref ref,
+                                     bool is_call);
 /* the target of a monitor or call ended: DOWN, a frame, or a woken waiter */
 void ph__watched_end(ph_sys *s, ph_refobj *o, ph_bytes *reason);
 void ph__monitors_end(ph_proc *p, ph_bytes *reason);
@@ -118,7 +118,7 @@ static inline bool ph__is_full_by_id(const ph_proc *p) {
   return p && ph__mailbox_size(p) >= PH_MAX_BY_ID_BYTES;
 }
 /* Makes ph__flow_waiters return a list for this local process, until its mailbox has room. */
-int ph__flow_block(ph_proc *p) PH_MUST_CHECK;
+[[nodiscard]] int ph__flow_block(ph_proc *p);
 bool ph__flow_full(ph_sys *s, uint64_t key);
 int ph__flow_told(ph_sys *s, ph_nodeent *e, const ph__dest *who, bool on);
 ph_list *ph__flow_waiters(ph_sys *s, uint64_t key); /* NULL: there is room */
@@ -130,20 +130,20 @@ void ph__names_end(ph_proc *p);
 
 /* tell.c: frames to a node that is up */
 enum { PH__BY_ID = 16 }; /* beside the class in SEND and CALL: ph_msg.by_id */
-int ph__tell_send(ph_sys *s, ph_nodeent *e, const ph__dest *to, const ph_msg *m) PH_MUST_CHECK;
-int ph__tell_call(ph_sys *s, ph_nodeent *e, const ph__dest *to, const ph_msg *m) PH_MUST_CHECK;
-int ph__tell_reply(ph_sys *s, ph_nodeent *e, ph_ref ref, const ph_msg *m) PH_MUST_CHECK;
-int ph__tell_monitor(ph_sys *s, ph_nodeent *e, const ph__dest *to, ph_pid watcher,
-                     ph_ref ref) PH_MUST_CHECK;
+[[nodiscard]] int ph__tell_send(ph_sys *s, ph_nodeent *e, const ph__dest *to, const ph_msg *m);
+[[nodiscard]] int ph__tell_call(ph_sys *s, ph_nodeent *e, const ph__dest *to, const ph_msg *m);
+[[nodiscard]] int ph__tell_reply(ph_sys *s, ph_nodeent *e, ph_ref ref, const ph_msg *m);
+[[nodiscard]] int ph__tell_monitor(ph_sys *s, ph_nodeent *e, const ph__dest *to, ph_pid watcher,
+                                   ph_ref ref);
 /* These have nobody to return an error to. */
 void ph__tell_demonitor(ph_sys *s, ph_nodeent *e, ph_ref ref);
 void ph__tell_down(ph_sys *s, ph_nodeent *e, ph_ref ref, ph_bytes *reason, uint64_t serial);
 void ph__tell_refused(ph_sys *s, ph_nodeent *e, ph_ref ref, int err, ph_bytes *why);
-int ph__tell_xoff(ph_sys *s, ph_nodeent *e, const ph__dest *who, bool on) PH_MUST_CHECK;
-int ph__tell_link(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from) PH_MUST_CHECK;
+[[nodiscard]] int ph__tell_xoff(ph_sys *s, ph_nodeent *e, const ph__dest *who, bool on);
+[[nodiscard]] int ph__tell_link(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from);
 void ph__tell_unlink(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from);
-int ph__tell_exit(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
-                  ph_bytes *reason) PH_MUST_CHECK;
+[[nodiscard]] int ph__tell_exit(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
+                                ph_bytes *reason);
 /* The same, for a signal that must arrive: when it cannot be sent, the link is reset. */
 void ph__tell_exit_surely(ph_sys *s, ph_nodeent *e, uint64_t to, ph_pid from, unsigned flags,
                           ph_bytes *reason);

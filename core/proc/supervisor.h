@@ -94,23 +94,23 @@ typedef struct ph_sup_host {
 
 /* A supervisor that waits for its INIT. `parent` ends it by an exit signal; a link to it, if any,
  * is the caller's to make and is taken back before an INIT fails. Unwanted: ph_exit its process. */
-int ph_sup_new(ph_sys *sys, const ph_sup_config *cfg, const ph_sup_host *host, ph_pid parent,
-               ph_sup **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_sup_new(ph_sys *sys, const ph_sup_config *cfg, const ph_sup_host *host,
+                             ph_pid parent, ph_sup **out);
 ph_sup *ph_sup_find(ph_sys *sys, ph_pid pid); /* NULL: no live supervisor */
 ph_proc *ph_sup_proc(const ph_sup *s);
 ph_pid ph_sup_parent(const ph_sup *s); /* that of ph_sup_new */
 
 /* A child for ph_sup_add or an ADD. On success `user` goes with it, to host.drop. */
-int ph_sup_child_new(ph_sup *s, const ph_sup_spec *spec, ph_sup_child **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_sup_child_new(ph_sup *s, const ph_sup_spec *spec, ph_sup_child **out);
 void ph_sup_child_free(ph_sup_child *c); /* one that was given to nobody */
 /* One more, before INIT; takes it on success. PH_EDUPID, PH_ENOMEM. */
-int ph_sup_add(ph_sup *s, ph_sup_child *c) PH_MUST_CHECK;
+[[nodiscard]] int ph_sup_add(ph_sup *s, ph_sup_child *c);
 
 /* Asks; w->done gets the answer (ph_sup_answer_read; of WHICH and COUNT the host's), PH_EEXIT when
  * the supervisor ends before. `id` is for TERMINATE, RESTART and DELETE, `c` for ADD, taken on
  * success. */
-int ph_sup_ask(ph_sup *s, ph_pid from, ph_sup_op op, const char *id, size_t id_len, ph_sup_child *c,
-               ph_waiter *w) PH_MUST_CHECK;
+[[nodiscard]] int ph_sup_ask(ph_sup *s, ph_pid from, ph_sup_op op, const char *id, size_t id_len,
+                             ph_sup_child *c, ph_waiter *w);
 typedef struct ph_sup_answer { /* pointers into the message */
   int err;                     /* 0, PH_ESTARTFAILED, PH_EPRESENT, PH_EALREADY, PH_ENOTFOUND,
                                   PH_ERUNNING, PH_ERESTARTING */

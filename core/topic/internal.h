@@ -132,7 +132,7 @@ ph__topic *ph__topic_get(ph_topics *ts, const char *name,
 ph__topic *ph__topic_find(const ph_topics *ts, const char *name, size_t n);
 void ph__topic_put(ph_topics *ts, ph__topic *t); /* a use less */
 void *ph__member_find(const ph_topics *ts, const ph__topic *t, ph_pid pid);
-int ph__member_add(ph_topics *ts, ph__key *k) PH_MUST_CHECK;
+[[nodiscard]] int ph__member_add(ph_topics *ts, ph__key *k);
 void ph__member_remove(ph_topics *ts, ph__key *k);
 bool ph__same_info(const ph_bytes *a, const ph_bytes *b);
 void ph__own_free(ph_topics *ts, ph__own *o);
@@ -178,8 +178,8 @@ void ph__moving_left(struct ph__moving *s);
 void ph__transfers_free(ph_topics *ts);
 void ph__transfers_note_session(const ph__peer *p); /* before this node asks for a new one */
 void ph__transfers_note_leave(const ph__peer *p);
-int ph__hear_move(ph__peer *p, bool current_session, ph_reader *r) PH_MUST_CHECK;
-int ph__read_pid(ph_topics *ts, ph_reader *r, ph_pid *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__hear_move(ph__peer *p, bool current_session, ph_reader *r);
+[[nodiscard]] int ph__read_pid(ph_topics *ts, ph_reader *r, ph_pid *out);
 void ph__marks_turn(ph_topics *ts);
 void ph__marks_free(ph_topics *ts);
 
@@ -194,7 +194,7 @@ void ph__tell_turn(ph__peer *p);
 /* it has heard so many of this node's changes and messages */
 void ph__tell_from(ph__peer *p, uint64_t session, uint64_t changes, uint64_t messages);
 void ph__tell_end(ph__peer *p); /* the node went down */
-int ph__peer_send(const ph__peer *p, const ph_buf *b) PH_MUST_CHECK;
+[[nodiscard]] int ph__peer_send(const ph__peer *p, const ph_buf *b);
 
 /* to its subscribers, if it has any; packed */
 void ph__tell_late(const ph__peer *p, const ph_bytes *name, const ph_bytes *value);

@@ -35,7 +35,7 @@ static void send_marks(ph_topics *ts, ph__transfer_message m) {
   m.kind = PH__MOVE_MARK;
   /* A lost mark times out. If only the target got one, both ends would deliver what follows. */
   if (ph__transfer_send(ts, relay, &m)) return;
-  if (target != relay) (void)!ph__transfer_send(ts, target, &m);
+  if (target != relay) (void)ph__transfer_send(ts, target, &m);
 }
 
 void ph__marks_turn(ph_topics *ts) {

@@ -138,10 +138,10 @@ void ph__transfer_drop(ph__transfer *x, uint32_t from); /* the held messages of 
 void ph__transfer_free(ph__transfer *x); /* the hidden subscriptions of a relay end with it */
 
 /* marks.c: the messages, and the part that every node plays */
-int ph__transfer_send(ph_topics *ts, uint32_t node, const ph__transfer_message *m) PH_MUST_CHECK;
+[[nodiscard]] int ph__transfer_send(ph_topics *ts, uint32_t node, const ph__transfer_message *m);
 void ph__marks_queue(ph_topics *ts, const ph__transfer_message *request); /* this node's marks */
 /* Sends a message of that kind with the publishers of x to the other end. */
-int ph__list_send(const ph__transfer *x, ph__transfer_kind kind) PH_MUST_CHECK;
+[[nodiscard]] int ph__list_send(const ph__transfer *x, ph__transfer_kind kind);
 /* Calls `add` for each node of the list. False: the list is malformed, or `add` has failed. */
 bool ph__list_read(ph__transfer *x, const ph__transfer_message *m,
                    bool (*add)(ph__transfer *x, uint32_t node));
@@ -155,9 +155,9 @@ typedef struct ph__packed {
 } ph__packed;
 void ph__pack(ph_topics *ts, const ph_proc *p, ph_pid relay, ph_buf *out);
 /* PH_ENOTFOUND: the state has no subscriptions */
-int ph__packed_open(ph_topics *ts, const uint8_t *state, size_t n, ph__packed *out) PH_MUST_CHECK;
-int ph__packed_next(ph__packed *from, const char **name, size_t *n,
-                    ph_topic_options *options) PH_MUST_CHECK;
+[[nodiscard]] int ph__packed_open(ph_topics *ts, const uint8_t *state, size_t n, ph__packed *out);
+[[nodiscard]] int ph__packed_next(ph__packed *from, const char **name, size_t *n,
+                                  ph_topic_options *options);
 
 /* relay.c */
 void ph__relay_check(ph__transfer *x); /* takes the next step that is due, and may free x */

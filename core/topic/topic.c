@@ -307,7 +307,7 @@ void ph__topics_kick(ph_topics *ts) {
 }
 
 static void arm(ph_topics *ts, uint64_t due) {
-  (void)!ph_timer_start(&ts->sys->timers, &ts->retry, due);
+  (void)ph_timer_start(&ts->sys->timers, &ts->retry, due);
 }
 
 static void retry(ph_timer *t) {

@@ -90,12 +90,12 @@ typedef struct ph_topic_options {
   bool initial;  /* made by the process's `init`, which its successor runs too */
 } ph_topic_options;
 
-int ph_topics_init(ph_topics *ts, ph_sys *s) PH_MUST_CHECK;
+[[nodiscard]] int ph_topics_init(ph_topics *ts, ph_sys *s);
 void ph_topics_deinit(ph_topics *ts); /* before the process system */
 
 /* Names have 1 to PH_MAX_TOPIC bytes. p subscribes until it ends; again: with other options. */
-int ph_subscribe(ph_topics *ts, ph_proc *p, const char *name, size_t n,
-                 const ph_topic_options *o) PH_MUST_CHECK;
+[[nodiscard]] int ph_subscribe(ph_topics *ts, ph_proc *p, const char *name, size_t n,
+                               const ph_topic_options *o);
 bool ph_unsubscribe(ph_topics *ts, const ph_proc *p, const char *name,
                     size_t n); /* false: it had not */
 void ph_unsubscribe_all(const ph_proc *p);
@@ -111,7 +111,7 @@ bool ph_topics_ahead(ph_topics *ts);
  * state takes them over, with the messages that p has not read. That works only once. */
 enum { PH_SUBSCRIPTIONS_KEY = 1 };
 bool ph_is_subscriber(const ph_proc *p);
-int ph_topics_hand_over(ph_topics *ts, const ph_proc *p, ph_buf *out) PH_MUST_CHECK;
+[[nodiscard]] int ph_topics_hand_over(ph_topics *ts, const ph_proc *p, ph_buf *out);
 void ph_topics_take_over(ph_topics *ts, ph_proc *p, const uint8_t *state, size_t n);
 /* Moves the relay of a state to this node, because its own node leaves. Returns the state that
  * replaces the given one. NULL: the state has no subscriptions, or the relay stays where it is. */
@@ -151,6 +151,6 @@ void ph_topics_down(ph_topics *ts, const ph_nodeent *node, bool graceful, bool h
 void ph_topics_room(ph_topics *ts,
                     const ph_nodeent *node); /* there is room again on the way there */
 /* a frame of type PH_M_TOPIC_...: `r` stands after the type. PH_EMALFORMED: it was skipped. */
-int ph_topics_frame(ph_topics *ts, ph_nodeent *node, uint64_t type, ph_reader *r) PH_MUST_CHECK;
+[[nodiscard]] int ph_topics_frame(ph_topics *ts, ph_nodeent *node, uint64_t type, ph_reader *r);
 
 #endif

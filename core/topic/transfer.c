@@ -152,7 +152,7 @@ void ph__transfers_note_leave(const ph__peer *p) {
     if (state != PH__UNASKED && state != PH__ASKED && !may_be_listed) continue;
     if (!ph__publisher_set(x, node, PH__LEFT)) continue;
     if (x->is_relay ? ph__relay_is_complete(x) : ph__target_is_complete(x))
-      (void)!ph_timer_start(&s->timers, &x->timeout, ph_now(s->env)); /* it is armed */
+      (void)ph_timer_start(&s->timers, &x->timeout, ph_now(s->env)); /* it is armed */
   }
 }
 

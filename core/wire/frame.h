@@ -13,7 +13,7 @@ enum { PH_FRAME_CONTROL = 0, PH_FRAME_DATA = 1, PH_FRAME_MORE = 0x80 };
 enum { PH_FRAME_HEADER = 5, PH_FRAGMENT = 64 * 1024 }; /* PH_FRAGMENT: payload bytes */
 
 /* appends one frame, or nothing when it fails; kind may carry PH_FRAME_MORE */
-int ph_frame_write(ph_buf *out, int kind, const void *p, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_frame_write(ph_buf *out, int kind, const void *p, size_t n);
 
 typedef struct ph_splitter {
   ph_buf in;          /* bytes not yet split */
@@ -33,7 +33,7 @@ void ph_splitter_deinit(ph_splitter *s);
  * is lost. The limits may be changed between two calls. `wire_bytes` passed to on_message counts
  * the header and fragments that the message took on the wire. */
 typedef int (*ph_on_frame)(void *ctx, int kind, const uint8_t *p, size_t n, size_t wire_bytes);
-int ph_splitter_feed(ph_splitter *s, const void *p, size_t n, ph_on_frame fn,
-                     void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph_splitter_feed(ph_splitter *s, const void *p, size_t n, ph_on_frame fn,
+                                   void *ctx);
 
 #endif

@@ -47,30 +47,30 @@ static inline size_t ph_reader_left(const ph_reader *r) {
   return (size_t)(r->end - r->p);
 }
 /* the next token; containers give their header, their items follow */
-int ph_r_next(ph_reader *r, ph_token *t) PH_MUST_CHECK;
+[[nodiscard]] int ph_r_next(ph_reader *r, ph_token *t);
 /* skips one whole value (any nesting up to PH_MAX_DEPTH, without recursion) */
 int ph_r_skip(ph_reader *r);
 /* skips one whole value and gives its bytes */
-int ph_r_value(ph_reader *r, const uint8_t **p, size_t *n) PH_MUST_CHECK;
+[[nodiscard]] int ph_r_value(ph_reader *r, const uint8_t **p, size_t *n);
 
 /* Typed readers: the value, or an error when the next value is of another type or out of range. */
-int ph_r_uint(ph_reader *r, uint64_t *out) PH_MUST_CHECK;
-int ph_r_u32(ph_reader *r, uint32_t *out) PH_MUST_CHECK;
-int ph_r_bool(ph_reader *r, bool *out) PH_MUST_CHECK;
-int ph_r_str(ph_reader *r, const char **p, size_t *n,
-             size_t max) PH_MUST_CHECK; /* at most max bytes */
-int ph_r_bin(ph_reader *r, const uint8_t **p, size_t *n, size_t max) PH_MUST_CHECK;
-int ph_r_array(ph_reader *r, uint32_t *n) PH_MUST_CHECK; /* header */
-int ph_r_map(ph_reader *r, uint32_t *n) PH_MUST_CHECK;
-int ph_r_nil(ph_reader *r) PH_MUST_CHECK; /* consumes a nil or fails */
+[[nodiscard]] int ph_r_uint(ph_reader *r, uint64_t *out);
+[[nodiscard]] int ph_r_u32(ph_reader *r, uint32_t *out);
+[[nodiscard]] int ph_r_bool(ph_reader *r, bool *out);
+[[nodiscard]] int ph_r_str(ph_reader *r, const char **p, size_t *n,
+                           size_t max); /* at most max bytes */
+[[nodiscard]] int ph_r_bin(ph_reader *r, const uint8_t **p, size_t *n, size_t max);
+[[nodiscard]] int ph_r_array(ph_reader *r, uint32_t *n); /* header */
+[[nodiscard]] int ph_r_map(ph_reader *r, uint32_t *n);
+[[nodiscard]] int ph_r_nil(ph_reader *r); /* consumes a nil or fails */
 bool ph_r_is_nil(ph_reader *r);           /* consumes a nil if one is next */
 /* PID and REF extensions; an empty name is malformed */
-int ph_r_id(ph_reader *r, int ext, const char **name, size_t *name_len, uint64_t *incarnation,
-            uint64_t *serial) PH_MUST_CHECK;
-int ph_id_parse(const void *ext_payload, size_t n, const char **name, size_t *name_len,
-                uint64_t *incarnation, uint64_t *serial) PH_MUST_CHECK;
+[[nodiscard]] int ph_r_id(ph_reader *r, int ext, const char **name, size_t *name_len,
+                          uint64_t *incarnation, uint64_t *serial);
+[[nodiscard]] int ph_id_parse(const void *ext_payload, size_t n, const char **name,
+                              size_t *name_len, uint64_t *incarnation, uint64_t *serial);
 /* checks that exactly one well-formed value of at most PH_MAX_DEPTH levels fills the bytes */
-int ph_value_check(const void *p, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_value_check(const void *p, size_t n);
 /* The hash of one well-formed value, the same on every node and for every order of the pairs in its
  * maps (Lua has none). */
 uint64_t ph_value_hash(const void *p, size_t n);

@@ -58,7 +58,7 @@ static long long now(void) {
 static void send_packet(char what, const void *p, size_t n, int flags) {
   struct iovec parts[] = {{&what, 1}, {(void *)p, n}};
   struct msghdr m = {.msg_iov = parts, .msg_iovlen = 2};
-  (void)!sendmsg(NODE, &m, flags | MSG_NOSIGNAL); /* a poll shows that the node has gone */
+  (void)sendmsg(NODE, &m, flags | MSG_NOSIGNAL); /* a poll shows that the node has gone */
 }
 
 void say(char what, const void *p, size_t n) {

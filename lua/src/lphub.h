@@ -98,12 +98,12 @@ int lph_hub_stop(lua_State *L);
 /* Appends the value at idx as one packed value. Never raises. PH_ENOTSERIAL, PH_ETOOLARGE,
  * PH_ENOMEM; for the first two `path` (may be NULL) receives where and what, as
  * "args.on_done: function": it begins with what `path` held when called (the root's name). */
-int lph_pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
-             size_t path_size) PH_MUST_CHECK;
+[[nodiscard]] int lph_pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
+                           size_t path_size);
 /* Pushes one value [-0, +1 on success, +0 on error]. PH_EMALFORMED. Raises for lack of memory. */
-int lph_unpack(lph_ctx *ctx, lua_State *L, ph_reader *r) PH_MUST_CHECK;
+[[nodiscard]] int lph_unpack(lph_ctx *ctx, lua_State *L, ph_reader *r);
 /* Appends each packed value to the list at that absolute index [-0, +0]. Raises like lph_unpack. */
-int lph_unpack_each(lph_ctx *ctx, lua_State *L, int list, const ph_buf *values) PH_MUST_CHECK;
+[[nodiscard]] int lph_unpack_each(lph_ctx *ctx, lua_State *L, int list, const ph_buf *values);
 /* the same for a whole packed value; nil when b is NULL or malformed [-0, +1] */
 void lph_unpack_bytes(lph_ctx *ctx, lua_State *L, const ph_bytes *b);
 /* the value at idx as an exit reason (nil: "normal"), owned; NULL and *err on failure */
@@ -111,7 +111,7 @@ ph_bytes *lph_pack_reason(lph_ctx *ctx, lua_State *L, int idx, char *path, size_
                           int *err);
 /* Pushes a deep copy of the value at idx [-0, +1], or returns an error as lph_pack does [+0]. The
  * same values are refused. Raises for lack of memory only. */
-int lph_copy(lph_ctx *ctx, lua_State *L, int idx, char *path, size_t path_size) PH_MUST_CHECK;
+[[nodiscard]] int lph_copy(lph_ctx *ctx, lua_State *L, int idx, char *path, size_t path_size);
 #define LPH_PATH 256
 /* Writes the value at idx as text, which ends with "..." when it does not fit; of an error reason
  * its message alone. Strings within tables are quoted. Returns its length. Never raises, runs no
@@ -184,8 +184,8 @@ enum { LPH_DONE, LPH_FAILED, LPH_ABANDONED };
 typedef void (*lph_done)(lph_ctx *ctx, void *arg, lua_State *L, int status, int n);
 /* 0: `done` has come or will come; *task (may be NULL) is then the one that waits, or NULL when it
  * is over. PH_ENOMEM, PH_ENOPROC: nothing was run, `done` does not come. */
-int lph_start(lph_ctx *ctx, ph_pid in_name_of, lua_CFunction prepare, void *arg, lph_done done,
-              lph_task **task) PH_MUST_CHECK;
+[[nodiscard]] int lph_start(lph_ctx *ctx, ph_pid in_name_of, lua_CFunction prepare, void *arg,
+                            lph_done done, lph_task **task);
 /* Ends work that waits: its <close> variables run, then done(LPH_ABANDONED). Only while `done` has
  * not come. */
 void lph_start_abandon(lph_task *task);

@@ -43,7 +43,7 @@ void ph_ring_deinit(ph_ring *r);
 /* Makes the ring of these nodes (in any order, at most 65,534; names are copied); on failure the
  * old ring stays. Costs nothing but a sort of the names if a ring of the pool has the same; else a
  * merge over all points, and computing and sorting those of new nodes alone. */
-int ph_ring_set(ph_ring *r, const ph_ring_node *nodes, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_ring_set(ph_ring *r, const ph_ring_node *nodes, size_t n);
 uint64_t ph_ring_hash(const void *id, size_t n);
 /* the first node for a hash, NULL when the ring is empty */
 void *ph_ring_first(const ph_ring *r, uint64_t hash);

@@ -230,7 +230,7 @@ static void w_plain(ph_buf *b, const ph_spec *s) {
   ph_reader r;
   uint32_t fields = 0;
   ph_reader_init(&r, s->blob, s->blob_len);
-  (void)!ph_r_map(&r, &fields);
+  (void)ph_r_map(&r, &fields);
   ph_w_map(b, fields - 1);
   ph_w_raw(b, r.p, (size_t)(s->blob + s->durable_at - r.p));
   ph_w_raw(b, s->blob + s->durable_end, s->blob_len - s->durable_end);

@@ -64,14 +64,14 @@ void ph_specs_init(ph_specs *s, const ph_env *env, uint64_t seed);
 void ph_specs_deinit(ph_specs *s); /* frees those that are left, too */
 /* Checks the packed map and gives the one ph_spec of that content, a reference more. Errors:
  * PH_ESPEC (`key` names the field, a static string), PH_ENOMEM. */
-int ph_spec_get(ph_specs *s, const void *blob, size_t n, ph_spec **out,
-                const char **key) PH_MUST_CHECK;
+[[nodiscard]] int ph_spec_get(ph_specs *s, const void *blob, size_t n, ph_spec **out,
+                              const char **key);
 /* The same spec with these nodes, a packed array of names; a new reference. */
-int ph_spec_placed(ph_specs *ss, const ph_spec *s, const void *nodes, size_t n,
-                   ph_spec **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_spec_placed(ph_specs *ss, const ph_spec *s, const void *nodes, size_t n,
+                                 ph_spec **out);
 /* Specs travel without the field `durable`, and messages say which ones are durable. */
 void ph_w_spec(ph_buf *b, const ph_spec *s);
-int ph_spec_durable(ph_specs *ss, const ph_spec *s, ph_spec **out) PH_MUST_CHECK; /* as above */
+[[nodiscard]] int ph_spec_durable(ph_specs *ss, const ph_spec *s, ph_spec **out); /* as above */
 ph_spec *ph_spec_ref(ph_spec *s);
 void ph_spec_unref(ph_specs *ss, ph_spec *s);
 

@@ -21,7 +21,7 @@ void ph_node_rests(ph_node *n) {
 
 void ph__arm(ph_hub *h, ph_timer *t, uint64_t due) {
   if (due == PH_NEVER) due--; /* or there might be no room for it later */
-  if (h->life.stage != PH_ENDS) (void)!ph_timer_start(&h->sys->timers, t, due);
+  if (h->life.stage != PH_ENDS) (void)ph_timer_start(&h->sys->timers, t, due);
 }
 
 void ph__kick(ph_hub *h) {

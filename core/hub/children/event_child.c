@@ -28,7 +28,7 @@ static void w_spec(ph_buf *b, const ph_row *r, const ph_spec *s) {
   const uint8_t *key, *value;
   size_t key_len, value_len;
   ph_reader_init(&in, s->blob, s->blob_len);
-  (void)!ph_r_map(&in, &n); /* ph_spec_get has read it */
+  (void)ph_r_map(&in, &n); /* ph_spec_get has read it */
   ph_w_cstr(b, "spec");
   ph_w_map(b, n + (s->nodes ? 0 : 1));
   w_id(b, r);

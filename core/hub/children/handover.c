@@ -246,7 +246,7 @@ static void remember_refusal(ph_member *to, uint64_t number) {
   ph_buf *refused = &to->refused_moves;
   if (ph_buf_size(refused) == MOST_REFUSALS * sizeof number) ph_buf_consume(refused, sizeof number);
   /* Without memory, a repeated move may start an instance, which the old place then aborts. */
-  (void)!ph_buf_append(refused, &number, sizeof number);
+  (void)ph_buf_append(refused, &number, sizeof number);
 }
 
 static void say(ph_hub *h, ph_member *to, const ph_moving *x) {
@@ -259,7 +259,7 @@ static void say(ph_hub *h, ph_member *to, const ph_moving *x) {
 static ph_reader first_value(const uint8_t **p, size_t *n) {
   ph_reader r;
   ph_reader_init(&r, *p, *n);
-  (void)!ph_r_value(&r, p, n);
+  (void)ph_r_value(&r, p, n);
   return r;
 }
 

@@ -108,7 +108,7 @@ void ph__last_callback_review(ph_hub *h, ph_child *c) {
   if (!can_commit(h, c))
     end_wait(h, c);
   else if (ph_due(h->env, ms) < ph_timer_due(&h->sys->timers, &c->extra->timer))
-    (void)!ph__child_set_timer(c, PH_USE_CALLBACK, ms); /* moving an armed timer cannot fail */
+    (void)ph__child_set_timer(c, PH_USE_CALLBACK, ms); /* moving an armed timer cannot fail */
 }
 
 void ph__last_callback_timeout(ph_hub *h, ph_child *c) {

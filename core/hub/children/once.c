@@ -335,7 +335,7 @@ void ph__once_runs(ph_hub *h, ph_child *c) {
     ph_unrecv(c->proc, m);
     ph_ready(c->proc);
   } else {
-    (void)!ph_signal(h->sys, h->pid, c->proc->pid, ph_reason_get(h->sys, PH_REASON_KILL), true);
+    (void)ph_signal(h->sys, h->pid, c->proc->pid, ph_reason_get(h->sys, PH_REASON_KILL), true);
   }
 }
 

@@ -100,7 +100,7 @@ static void pinning_free(ph_hub *h, pinning *x) {
 
 /* The timer is armed or has just fired, so there is room for it. */
 static void look_after(ph_hub *h, pinning *x, uint64_t ms) {
-  (void)!ph_timer_start(&h->sys->timers, &x->timer, ph_due(h->env, ms));
+  (void)ph_timer_start(&h->sys->timers, &x->timer, ph_due(h->env, ms));
 }
 
 static bool is_about(const pinning *x, const ph_row *r) {
@@ -460,7 +460,7 @@ static void look(ph_timer *t) {
   ph_pin *p = PH_CONTAINER(t, ph_pin, timer);
   ph_hub *h = p->hub;
   /* The timer has just fired, so there is room for it. A node that is asked may answer at once. */
-  (void)!ph_timer_start(&h->sys->timers, t, ph_due(h->env, LOOK_MS));
+  (void)ph_timer_start(&h->sys->timers, t, ph_due(h->env, LOOK_MS));
   if (ph_now(h->env) < p->due) {
     int err = step(h, p);
     if (err != PH_EAGAIN) over(p, err);

@@ -332,7 +332,7 @@ static void shorten_backoff(ph_hub *h, ph_child *c) {
   if (ph__timer_use(c) != PH_USE_BACKOFF || !ph__has_replicas(h, c->row)) return;
   if (!has_leaving_active(h, c->row)) return;
   bool is_long = ph_timer_due(&h->sys->timers, &c->extra->timer) > ph_due(h->env, MOST_DELAY_MS);
-  if (is_long) (void)!ph__child_set_timer(c, PH_USE_BACKOFF, MOST_DELAY_MS); /* takes no memory */
+  if (is_long) (void)ph__child_set_timer(c, PH_USE_BACKOFF, MOST_DELAY_MS); /* takes no memory */
 }
 
 void ph__role_look(ph_hub *h, ph_row *r) {

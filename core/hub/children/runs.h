@@ -13,7 +13,7 @@ struct ph_req;
 /* Finds or adds the request's record of the instance on `node`. NULL: no memory. */
 struct ph_instance *ph__instance_get(ph_hub *h, struct ph_req *q, ph_nodeent *node);
 /* Records that this instance runs or has run. Returns 0 or PH_ENOMEM. */
-int ph__instance_ran(ph_hub *h, struct ph_req *q, ph_nodeent *node, ph_pid pid) PH_MUST_CHECK;
+[[nodiscard]] int ph__instance_ran(ph_hub *h, struct ph_req *q, ph_nodeent *node, ph_pid pid);
 /* Reports the run of the child's process `pid`, which has just exited or begun to move. */
 void ph__report_run(ph_hub *h, const ph_child *c, ph_pid pid);
 /* Records such a report. The request acts on it when its row is looked at. */

@@ -28,7 +28,7 @@ static bool was_passed_over_elsewhere(const ph_hub *h, const ph_row *r) {
 static void arm(ph_hub *h, ph_child *c) {
   unsigned doublings = ph__count_hangs(h, c->row) + was_passed_over_elsewhere(h, c->row);
   uint64_t ms = ph_backoff(LIMIT_MS, doublings, UINT32_MAX);
-  (void)!ph__child_set_timer(c, PH_USE_SLOW_START, ms); /* the next check repeats a failure */
+  (void)ph__child_set_timer(c, PH_USE_SLOW_START, ms); /* the next check repeats a failure */
 }
 
 void ph__slow_starts_watch(ph_hub *h) {

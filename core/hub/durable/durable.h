@@ -63,7 +63,7 @@ typedef struct ph_durable { /* Each part belongs to the layer that declares its 
 } ph_durable;
 
 /* With the first five fields set and the handle CLOSED. PH_ENOMEM: it stays closed. */
-int ph__handle_open(ph_handle *handle) PH_MUST_CHECK;
+[[nodiscard]] int ph__handle_open(ph_handle *handle);
 
 /* ---- What the rest of the hub may read. Inline, because earlier rooms ask too. */
 
@@ -122,7 +122,7 @@ static inline ph_catch_up ph__durable_catch_up_step(const ph_durable *d) {
 /* ---- The hub's life */
 
 void ph__durable_init(ph_hub *h);
-int ph__durable_begin(ph_hub *h) PH_MUST_CHECK; /* before the storage is read */
+[[nodiscard]] int ph__durable_begin(ph_hub *h); /* before the storage is read */
 void ph__durable_end(ph_hub *h);                /* after init, once all handles are closed */
 ph_on_row ph__on_register;
 void ph__durable_receive(ph_hub *h); /* early in each turn */
@@ -141,7 +141,7 @@ bool ph__blockage_log(ph_hub *h); /* false: nothing waits for another node */
 /* Logs a wait that lasts, and tells the observers. Returns when to call again, ns. */
 uint64_t ph__blockage_run(ph_hub *h);
 /* The last field of a message VIEW. */
-int ph__r_blockage(ph_hub *h, ph_member *m, ph_reader *r) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_blockage(ph_hub *h, ph_member *m, ph_reader *r);
 
 /* ---- The uptime: service.c */
 

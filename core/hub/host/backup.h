@@ -56,20 +56,20 @@ typedef struct ph_backup_entry {
 bool ph_backup_take_entry(ph_key *in, ph_backup_entry *e);
 void ph_backup_write_entry(ph_buf *out, ph_backup_entry e);
 /* Appends the entries for one request of ph_hub_export. PH_EMALFORMED, PH_ENOMEM */
-int ph_backup_translate(ph_key request, ph_buf *entries) PH_MUST_CHECK;
+[[nodiscard]] int ph_backup_translate(ph_key request, ph_buf *entries);
 
 bool ph_hub_is_empty(const ph_hub *h); /* It has no child and no state. */
 /* Adds the children of a backup, with their states as imports. All members that pass the same
  * `identity` get the same starts and copies. `announces`: the other nodes are sent the starts.
  * After PH_EMALFORMED for an entry that cannot be parsed, nothing has changed. PH_ENOMEM */
-int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces);
 /* The same without announcements, for some of the children. `starts` counts those of all batches.
  */
-int ph_hub_restore_batch(ph_hub *h, ph_key entries, uint64_t identity,
-                         uint64_t *starts) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_restore_batch(ph_hub *h, ph_key entries, uint64_t identity,
+                                       uint64_t *starts);
 /* For a new hub that gets no turn: passes all records to its store's `write`, as those of a cluster
  * that has lost its founder. The nodes that open such stores found the real cluster. PH_ENOMEM */
-int ph_hub_store_restored(ph_hub *h, uint64_t identity) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_store_restored(ph_hub *h, uint64_t identity);
 
 /* ---- The bodies of segments: storage/bodies.c
  *
@@ -85,22 +85,22 @@ typedef struct ph_bodies { /* where the host keeps them meanwhile */
 
 bool ph_backup_has_body(const ph_backup_entry *e); /* It is an intact segment. */
 /* Appends the entries to `rest`, with stubs in place of those bodies. */
-int ph_backup_extract_bodies(ph_key entries, ph_bodies *to, ph_buf *rest) PH_MUST_CHECK;
+[[nodiscard]] int ph_backup_extract_bodies(ph_key entries, ph_bodies *to, ph_buf *rest);
 /* These two follow ph_hub_restore_batch. `from` may be NULL if the batch had no stubs. The first
  * completes a request of ph_hub_export, and the second the write of ph_hub_store_restored. */
-int ph_backup_fill_request(ph_key request, ph_bodies *from, ph_buf *out) PH_MUST_CHECK;
-int ph_hub_store_bodies(ph_hub *h, ph_bodies *from) PH_MUST_CHECK;
+[[nodiscard]] int ph_backup_fill_request(ph_key request, ph_bodies *from, ph_buf *out);
+[[nodiscard]] int ph_hub_store_bodies(ph_hub *h, ph_bodies *from);
 /* A running hub with a cluster gets the bodies first, as entries, and keeps them in memory until
  * they are flushed. They belong to no child until ph_hub_restore, which refuses a stub without its
  * body. A crash discards them. PH_EMALFORMED, PH_ENOMEM */
-int ph_hub_stage_bodies(ph_hub *h, ph_key entries, uint64_t identity) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_stage_bodies(ph_hub *h, ph_key entries, uint64_t identity);
 void ph_hub_discard_bodies(ph_hub *h, uint64_t identity); /* those that no child has got */
 
 /* ---- The marks of a restore into running nodes: durable/membership/loading.c */
 
 /* Marks this node, which then runs no child until all `loaders` have stored the backup. These are
  * ids of members. PH_ESTORAGEUSED: the hub is not empty. PH_EBUSY */
-int ph_hub_begin_load(ph_hub *h, const uint64_t *loaders, size_t count) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_begin_load(ph_hub *h, const uint64_t *loaders, size_t count);
 /* True once this node has seen the marks of all loaders. That must hold on each of them, and their
  * marks must be flushed, before the first ph_hub_restore. */
 bool ph_hub_may_load(const ph_hub *h);

@@ -31,9 +31,9 @@ void ph_hub_trust_holders(ph_hub *h, const char *id, size_t len);
  * *why: PH_ESPEC, PH_EINCOMPATIBLE. */
 
 /* The child, if ph_child_convert is worth a try. *server is its gen_server, or 0. */
-int ph_hub_find_convertible(ph_hub *h, const char *id, size_t len, ph_child **c, ph_pid *server,
-                            const char **why) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_find_convertible(ph_hub *h, const char *id, size_t len, ph_child **c,
+                                          ph_pid *server, const char **why);
 /* A gen_server calls this itself, and then has to save its state before its next callback. */
-int ph_child_convert(ph_child *c, const char **why) PH_MUST_CHECK;
+[[nodiscard]] int ph_child_convert(ph_child *c, const char **why);
 
 #endif

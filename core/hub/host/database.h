@@ -163,9 +163,9 @@ void ph_db_w_head(ph_buf *b, const ph_db_head *head);
 void ph_db_w_op(ph_buf *b, const ph_db_op *op);
 void ph_db_w_row(ph_buf *b, const ph_db_row *row);
 /* PH_EMALFORMED. Bytes stay in the reader's input. */
-int ph_db_r_head(ph_reader *r, ph_db_head *out) PH_MUST_CHECK;
-int ph_db_r_op(ph_reader *r, ph_db_op *out) PH_MUST_CHECK;
-int ph_db_r_row(ph_reader *r, ph_db_row *out) PH_MUST_CHECK;
+[[nodiscard]] int ph_db_r_head(ph_reader *r, ph_db_head *out);
+[[nodiscard]] int ph_db_r_op(ph_reader *r, ph_db_op *out);
+[[nodiscard]] int ph_db_r_row(ph_reader *r, ph_db_row *out);
 
 typedef struct ph_database {
   /* Of the hub in this database, not 0. Hubs meet only if they have the same. A reply may change
@@ -234,6 +234,6 @@ typedef struct ph_export {
 /* Writes the children of a hub that has just read its stores, and has had no turn, to a database
  * that lacks them. PH_ECONFLICT, before any write: the stores are not the whole hub, and `why`
  * explains. */
-int ph_hub_export(struct ph_hub *h, ph_export *to) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_export(struct ph_hub *h, ph_export *to);
 
 #endif

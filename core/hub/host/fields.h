@@ -24,7 +24,7 @@ ph_key ph_actor_type(ph_key spec);
  * becomes that integer. */
 
 /* Packs the state's version and its fields. *out is NULL if the state is no table. PH_ENOMEM */
-int ph_fields_pack(const ph_env *env, ph_key state, ph_bytes **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_fields_pack(const ph_env *env, ph_key state, ph_bytes **out);
 /* Returns the version. The reader then gives the name and the value of each field. */
 uint32_t ph_fields_unpack(const ph_bytes *packed, ph_reader *r);
 

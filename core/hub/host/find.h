@@ -44,12 +44,12 @@ typedef struct ph_scan {
  * child. The next call continues after `*reached`, which is borrowed, and whose `p` is NULL at the
  * end. PH_EBUSY: this node may not know of all children. Also PH_ENOMEM, and the errors of the
  * callbacks. */
-int ph_hub_scan(ph_hub *h, const ph_scan_range *range, ph_scan *scan,
-                ph_key *reached) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_scan(ph_hub *h, const ph_scan_range *range, ph_scan *scan,
+                              ph_key *reached);
 /* The id of the count-th row of the range, borrowed. Its `p` is NULL if the range has fewer rows.
  * PH_EAGAIN: call again. PH_ENOMEM */
-int ph_hub_scan_ahead(ph_hub *h, const ph_scan_range *range, size_t count,
-                      ph_key *id) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_scan_ahead(ph_hub *h, const ph_scan_range *range, size_t count,
+                                    ph_key *id);
 unsigned ph_hub_scan_group(ph_key id);
 
 typedef struct ph_scan_roster {

@@ -112,7 +112,7 @@ typedef struct ph_hub_config { /* times in ms */
 } ph_hub_config;
 
 /* PH_EALREADY: this node runs a hub of this id. */
-int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out);
 /* A graceful leave: children are stopped and taken over by the others, then `done(ctx)` is called
  * and the hub is gone. A second call does nothing, and its `done` is not called. */
 void ph_hub_stop(ph_hub *h, void (*done)(void *ctx), void *ctx);
@@ -155,7 +155,7 @@ typedef struct ph_drain {
   int err; /* in done. PH_EUNDRAINED: ph_hub_undrain was called */
   void (*done)(struct ph_drain *d);
 } ph_drain;
-int ph_hub_drain(ph_hub *h, uint64_t due, ph_drain *d) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_drain(ph_hub *h, uint64_t due, ph_drain *d);
 void ph_hub_undrain(ph_hub *h); /* It gets children again. */
 typedef struct ph_origin {      /* how a child is started; spec NULL: it is not known */
   ph_spec *spec;
@@ -198,8 +198,8 @@ typedef struct ph_pin {
   ph_bytes *why; /* of PH_ESTARTFAILED; borrowed */
   void (*done)(struct ph_pin *p);
 } ph_pin;
-int ph_hub_pin(ph_hub *h, const char *id, size_t len, const char *node, size_t n, uint64_t due,
-               ph_pin *p) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_pin(ph_hub *h, const char *id, size_t len, const char *node, size_t n,
+                             uint64_t due, ph_pin *p);
 bool ph_hub_stopping(const ph_hub *h);
 bool ph_hub_locked(const ph_hub *h);      /* this node has moves under way */
 bool ph_hub_partitioned(const ph_hub *h); /* it runs no child for lack of a quorum */
@@ -220,10 +220,10 @@ bool ph_hub_recovers(const ph_hub *h);
  * the last one, with 0, when the hub ends. moved NULL: now. Once a hub */
 void ph_hub_deadline(ph_hub *h, void (*moved)(void *ctx, uint64_t at), void *ctx);
 /* Can this be given as ph_hub_config.votes? PH_EMALFORMED, PH_EVERSION */
-int ph_votes_check(const void *p, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_votes_check(const void *p, size_t n);
 /* majority_quorum: from now on there are so many votes, and the nodes in view have theirs.
  * PH_EINVAL: more are in view; PH_ENOTSUP: the hub has another strategy. */
-int ph_hub_votes_reset(ph_hub *h, uint64_t size) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_votes_reset(ph_hub *h, uint64_t size);
 /* 0, or why this hub works with no other. PH_EMISMATCH: it lacks a strategy of the node that `why`
  * names. The text is good until the
  * hub's next turn. */
@@ -367,12 +367,12 @@ typedef struct ph_op_row { /* read it after done, or when submit refused */
 ph_op *ph_op_new(ph_hub *h, ph_op_kind kind, size_t rows); /* NULL: out of memory */
 /* Adds an id (at most PH_MAX_ID bytes). PH_EDUPID when it is in the op already. Start: the spec's
  * reference is taken over on success; metadata NULL or a packed map, referenced. */
-int ph_op_add(ph_op *op, const char *id, size_t len, ph_spec *spec,
-              ph_bytes *metadata) PH_MUST_CHECK;
+[[nodiscard]] int ph_op_add(ph_op *op, const char *id, size_t len, ph_spec *spec,
+                            ph_bytes *metadata);
 bool ph_op_has(const ph_op *op, const char *id, size_t len); /* Was it added? */
 /* The child added last is to run on these nodes, a packed array of names: for a strategy that
  * ph_hub_is_guided. */
-int ph_op_place(ph_op *op, const void *nodes, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_op_place(ph_op *op, const void *nodes, size_t n);
 /* The start that was added last only waits for an existing child, and fails if there is none. */
 void ph_op_follow(ph_op *op);
 /* With check_existing: looks up the next n ids, which ph_op_submit would otherwise do all at once.
@@ -382,8 +382,8 @@ bool ph_op_look_up(ph_op *op, size_t n);
  * is the caller's and ends with ph_op_free. Errors: PH_EALREADY (the rows concerned have status
  * ERROR, err PH_EALREADY), PH_EMISMATCH, PH_EPARTITIONED, PH_ENOTALIVE (stopping), PH_ENOMEM;
  * the op is then the caller's, unsubmitted. */
-int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *ctx, ph_op *op),
-                 void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph_op_submit(ph_op *op, const ph_op_options *o,
+                               void (*done)(void *ctx, ph_op *op), void *ctx);
 /* Is an operation with this `asker` under way, in any hub of the node? */
 bool ph_is_asking(ph_node *n, uint64_t asker);
 size_t ph_op_count(const ph_op *op);
@@ -409,25 +409,25 @@ void ph_hub_propose(ph_hub *h, ph_op *op);
 typedef struct ph_statics ph_statics;
 ph_statics *ph_hub_statics(ph_hub *h, uint64_t version);
 /* Takes references of its own. PH_EDUPID. */
-int ph_statics_add(ph_statics *l, const char *id, size_t len, ph_spec *spec,
-                   ph_bytes *metadata) PH_MUST_CHECK;
+[[nodiscard]] int ph_statics_add(ph_statics *l, const char *id, size_t len, ph_spec *spec,
+                                 ph_bytes *metadata);
 
 /* ---- Restarts on demand: of the instance on this node ---------------------------------------- */
 
 /* Stops the instance as its spec says and starts the next one, or ends the child's backoff. If no
  * node has the child, there is nothing to do. PH_EAGAIN: the child starts, ends or moves, or
  * another node has it, or this node does not know it. PH_EPARTITIONED, PH_ENOTALIVE. */
-int ph_hub_restart(ph_hub *h, const char *id, size_t len) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_restart(ph_hub *h, const char *id, size_t len);
 /* The same with the id and the spec of an operation of one start, which is freed. Also PH_ENOMEM,
  * and PH_ESPEC with *why. */
-int ph_hub_restart_as(ph_op *op, const char **why) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_restart_as(ph_op *op, const char **why);
 
 /* ---- Messages by child id ------------------------------------------------------------------- */
 
 /* Where messages for this child go now. PH_EAGAIN, *pid = 0: it does not run at the moment, or
  * others wait for it already, or only its arbiter knows whether there is such a child. Also
  * PH_ENOCHILD, PH_ENOTALIVE. */
-int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid);
 /* True if this node is stopping the child, so that a new message is for the next one. */
 bool ph_hub_awaits_stop(ph_hub *h, const char *id, size_t n);
 /* Sends a cast or an ordinary message to `pid`, as ph_hub_where has just said. pid = 0: the hub
@@ -435,8 +435,8 @@ bool ph_hub_awaits_stop(ph_hub *h, const char *id, size_t n);
  * success. PH_EBUSY: no room on the way to pid (see ph_wait_room), or too many wait here;
  * PH_ENOCHILD, PH_ENOTALIVE, PH_ENOMEM. PH_EAGAIN, not with `surely`: the id is unknown here, or
  * the hub keeps PH_MAX_BY_ID_BYTES already. The sender waits for its route, and begins again. */
-int ph_hub_cast(ph_hub *h, const char *id, size_t len, ph_pid pid, ph_msg *m,
-                bool surely) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_cast(ph_hub *h, const char *id, size_t len, ph_pid pid, ph_msg *m,
+                              bool surely);
 /* What a call by id keeps from one attempt to the next. `tries` and `dead` begin as 0.
  */
 typedef struct ph_attempt {
@@ -449,16 +449,16 @@ typedef struct ph_attempt {
   ph_pid dead;    /* for ph_hub_route: the process of the last attempt; 0: there was none */
 } ph_attempt;
 /* Sends a call to `pid`, as ph_hub_where or a route has just said. Otherwise as ph_call. */
-int ph_hub_call(const ph_attempt *a, ph_pid from, ph_pid pid, ph_msg *m, ph_waiter *w,
-                uint64_t due) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_call(const ph_attempt *a, ph_pid from, ph_pid pid, ph_msg *m, ph_waiter *w,
+                              uint64_t due);
 /* That call has ended with `err`. True if no process has seen it: `a` is then updated, and the
  * caller routes and sends the call again, within the same timeout. */
 bool ph_hub_call_repeats(ph_attempt *a, const ph_waiter *w, int err);
 /* PH_EAGAIN: r->done comes later; else the answer, as of ph_hub_where, or PH_ENOMEM.
  * dead: a call to this pid has said PH_ENOPROC, so nobody has seen it; 0: none has. The registry
  * will soon say where the child is instead. If it does not, that process is asked again. */
-int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t due, ph_route *r,
-                 ph_pid *pid) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t due,
+                               ph_route *r, ph_pid *pid);
 void ph_route_cancel(ph_route *r); /* done will not be called */
 /* For the route or message that needs its child, and has just begun to wait here: its spec, as an
  * operation of one start, which is not submitted, and is taken over. */
@@ -480,14 +480,14 @@ ph_coverage ph_hub_coverage(ph_hub *h);
 /* Puts a keyed record beside the state, or removes it if value.p is NULL. Key and value are each a
  * packed value. The change is atomic with the next ph_hub_save. An instance gets the state followed
  * by a map of all records. PH_ENOMEM: the process has to end. */
-int ph_hub_record(ph_proc *p, ph_key key, ph_key value) PH_MUST_CHECK;
-int ph_hub_records(ph_proc *p, ph_key changes) PH_MUST_CHECK; /* several; a nil value removes */
+[[nodiscard]] int ph_hub_record(ph_proc *p, ph_key key, ph_key value);
+[[nodiscard]] int ph_hub_records(ph_proc *p, ph_key changes); /* several; a nil value removes */
 /* Writes one record at once, for an instance that is restoring its state. The saved state and the
  * other records stay as they are. */
-int ph_hub_restore_record(ph_proc *p, ph_key key, ph_key value) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_restore_record(ph_proc *p, ph_key key, ph_key value);
 /* The state after a callback, a packed value. The next instance begins with it, on whichever node.
  * PH_ENOMEM: what it has answered goes to nobody. */
-int ph_hub_save(ph_proc *p, const void *state, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_save(ph_proc *p, const void *state, size_t n);
 /* Answers a call, as ph_reply: once the state of the next ph_hub_save is committed. Takes m. */
 void ph_hub_reply(ph_proc *p, ph_ref ref, ph_msg *m);
 /* What it has answered since the last ph_hub_save shows no later state than that one. */
@@ -502,7 +502,7 @@ typedef struct ph_commit {
 /* Only while ph_hub_is_committed is false. Unless this fails with PH_ENOMEM, c->done is called
  * exactly once, later, and possibly after the process has ended: after the replies of earlier
  * callbacks have been sent, and before those of the running callback. */
-int ph_hub_await_commit(ph_proc *p, ph_commit *c) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_await_commit(ph_proc *p, ph_commit *c);
 
 /* ---- Any child may save by itself ---------------------------------------------------------- */
 
@@ -512,9 +512,9 @@ bool ph_child_is_durable(const ph_child *c);
 /* 0: *state is what the child has saved last (borrowed), or NULL; `state` may be NULL. PH_EAGAIN:
  * the waiter with that ref is woken when it is known. PH_EINCOMPATIBLE: the child has several
  * instances. PH_EEXIT: another instance has taken over. PH_ENOMEM */
-int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) PH_MUST_CHECK;
+[[nodiscard]] int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state);
 /* Once ph_child_saved has said 0. The waiter is woken when this packed value is committed. */
-int ph_child_save(ph_child *c, ph_ref waiter, const void *state, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_child_save(ph_child *c, ph_ref waiter, const void *state, size_t n);
 
 /* ---- Surveys: are all members there? What a member knew when it answered is in this node's
  * registry from then on. */
@@ -535,7 +535,7 @@ typedef struct ph_survey {
 } ph_survey;
 /* With s->done set: asks, and calls done once, later, from the loop, at the latest when `due` is
  * reached. PH_ENOMEM: nothing was asked. */
-int ph_hub_survey(ph_hub *h, uint64_t due, ph_survey *s) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_survey(ph_hub *h, uint64_t due, ph_survey *s);
 void ph_survey_end(ph_survey *s); /* before or after done: frees the rows */
 
 #endif

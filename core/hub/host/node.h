@@ -113,14 +113,14 @@ typedef struct ph_node {
 
 void ph_node_set_zone(ph_node *n, const char *name, size_t len); /* name NULL: it has none */
 
-int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,
-                 const ph_hub_host *hub_host, const ph_port *port) PH_MUST_CHECK;
+[[nodiscard]] int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,
+                               const ph_hub_host *hub_host, const ph_port *port);
 void ph_node_deinit(ph_node *n); /* hubs first, then processes */
 /* this node gets a name (node.start): the process system and the hubs take it */
-int ph_node_name(ph_node *n, const char *name, size_t len, uint64_t incarnation) PH_MUST_CHECK;
+[[nodiscard]] int ph_node_name(ph_node *n, const char *name, size_t len, uint64_t incarnation);
 /* The first try to join somebody is under way, as that CONNECT request: until its answer, hubs do
  * not take it that nobody is there. Its PH_EV_CONNECTED goes no further. */
-int ph_node_joining(ph_node *n, uint64_t request) PH_MUST_CHECK;
+[[nodiscard]] int ph_node_joining(ph_node *n, uint64_t request);
 /* True if every target of the join list has answered at some time, or is this node. A call may
  * send connects to the other targets, so poll only while the answer is needed. */
 static inline bool ph_node_all_joined(ph_node *n) {
@@ -149,7 +149,7 @@ void ph_node_leaves(ph_node *n);
 bool ph_node_calls_over(ph_node *n, bool late);
 /* That node has gone for good: what this one and all in view keep for its return is dropped.
  * PH_EINVIEW: it is there. PH_ENOMEM: some may have been told. */
-int ph_node_forget(ph_node *n, const char *name, size_t len) PH_MUST_CHECK;
+[[nodiscard]] int ph_node_forget(ph_node *n, const char *name, size_t len);
 /* Around what the hubs do, in a turn or with events: they may have been sealed before, and are not
  * now (core/base/seal.h). A turn rests while it runs code of the host's that may stand still, once
  * all that the hub has done is told. */

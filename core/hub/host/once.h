@@ -32,7 +32,7 @@ bool ph_child_restarts(const ph_child *c, const ph_bytes *reason); /* by its spe
 
 /* The state followed by a map of the few records that belong to it, owned. NULL: it has none.
  * PH_ENOMEM */
-int ph_child_read(ph_child *c, ph_bytes **value) PH_MUST_CHECK;
+[[nodiscard]] int ph_child_read(ph_child *c, ph_bytes **value);
 
 /* The other records are borrowed until the next save. A child that has lost its register has none.
  */
@@ -57,8 +57,8 @@ bool ph_child_next_segment(const ph_child *c, ph_index_iter *it, ph_key *key);
 bool ph_child_may_seal(const ph_child *c);
 /* The body, owned. PH_EAGAIN: ask again when the waiter is woken. PH_ENOTFOUND: the records lack
  * that segment. Any other error may pass. */
-int ph_child_read_segment(const ph_child *c, ph_key key, ph_ref waiter,
-                          ph_bytes **body) PH_MUST_CHECK;
+[[nodiscard]] int ph_child_read_segment(const ph_child *c, ph_key key, ph_ref waiter,
+                                        ph_bytes **body);
 ph_key ph_child_record(const ph_child *c, ph_key key); /* by its packed key; empty: there is none */
 
 /* Each save restarts the idle time of a child with `sleep_after`. Housekeeping undoes that with
@@ -94,6 +94,6 @@ void ph_child_set_activity(ph_child *c, ph_activity activity); /* any but PH_ACT
  * however long it takes, and a leaving node until its own time is over. False: the child has used
  * up its `shutdown` already. It is about to be stopped, and must leave the step to the next
  * instance. `name` is for the log. */
-bool ph_child_begin_step(ph_child *c, ph_key name) PH_MUST_CHECK;
+[[nodiscard]] bool ph_child_begin_step(ph_child *c, ph_key name);
 
 #endif

@@ -22,7 +22,7 @@ bool ph_hub_start_will_await_state(ph_hub *h, uint64_t token);
 void ph_hub_start_needs_timers(ph_hub *h, uint64_t token);
 
 /* As ph_hub_record, for the next ph_child_save. After PH_ENOMEM, no record is pending. */
-int ph_child_put_record(ph_child *c, ph_key key, ph_key value) PH_MUST_CHECK;
+[[nodiscard]] int ph_child_put_record(ph_child *c, ph_key key, ph_key value);
 
 bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len);
 /* True if a child on any node has opened its saved state, or this node lists a durable static one.
@@ -49,15 +49,15 @@ typedef enum ph_extent {
 
 /* The waiter gets the state as a reply, once it is committed and is known to have been the latest
  * one. The reply is empty if the child has saved nothing yet. */
-int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
-                      ph_extent extent) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
+                                    ph_extent extent);
 /* The state that ph_hub_replace_state would replace now (owned), or NULL. It may be uncommitted. */
-int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
-                      ph_bytes **state) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
+                                    ph_bytes **state);
 /* Writes a packed value, and these changes of records (PH_EMALFORMED). The instance is killed and
  * the child restarts. The waiter is woken once the write is committed; with PH_EEXIT if that is
  * unknown. */
-int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_key value,
-                         ph_key changes) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
+                                       ph_key value, ph_key changes);
 
 #endif

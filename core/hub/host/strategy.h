@@ -155,12 +155,12 @@ const ph_nodeent *ph_hub_target(ph_hub *h, size_t i); /* the i-th node by name t
  * would be asked for ever: then nothing happens. */
 void ph_hub_ask_again(ph_hub *h);
 /* The hub is partitioned, or no longer. PH_ENOTSUP: one of phub's strategies decides that. */
-int ph_hub_partition(ph_hub *h, bool partitioned) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_partition(ph_hub *h, bool partitioned);
 
 /* A child that runs here, and belongs to another node, goes there now: as this migration strategy
  * of phub's does it, packed as in option.h. NULL: by the default one, and only if this hub leaves.
  * PH_EAGAIN: it stays for now, and has to be tried again. */
-int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n);
 /* Is it on its way from here? A refused state on a leaving node does not count, because it must not
  * delay the strategy's next batch. */
 bool ph_hub_moves(ph_hub *h, const char *id, size_t len);
@@ -177,43 +177,43 @@ bool ph_child_takes_state(const ph_child *c);
 /* Such a child ends here now, and begins nowhere before ph_hub_move is called for it. Its messages
  * wait. handover: so does its state. *pid: its process; 0: it stays, as with ph_hub_move.
  * A replica moves on without that call. */
-int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pid,
-                bool *is_replica) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pid,
+                              bool *is_replica);
 
 /* To its like on another node, a packed value. PH_ENOCONN: that node does not run the hub. */
-int ph_hub_sync_send(ph_hub *h, const char *node, size_t len, const void *value,
-                     size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_sync_send(ph_hub *h, const char *node, size_t len, const void *value,
+                                   size_t n);
 enum { PH_SYNC_DIGEST = 8192 };
 void ph_hub_sync_digest(const ph_hub *h, uint8_t out[PH_SYNC_DIGEST]); /* of all that is to run */
 /* Writes the changes that the holder of that digest lacks; NULL: all. */
-int ph_hub_sync_data(ph_hub *h, const uint8_t *digest, ph_buf *out) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_sync_data(ph_hub *h, const uint8_t *digest, ph_buf *out);
 /* Changes that another hub has written, in any order. Those that are known do no harm.
  * PH_EMALFORMED; PH_ECANNOTWAIT: not now, for the hub is in the middle of something. */
-int ph_hub_sync_apply(ph_hub *h, const void *p, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_sync_apply(ph_hub *h, const void *p, size_t n);
 /* Gives such changes to so many members, and these pass them on to the others. PH_EMALFORMED */
-int ph_hub_sync_spread(ph_hub *h, const void *p, size_t n, size_t recipients) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_sync_spread(ph_hub *h, const void *p, size_t n, size_t recipients);
 
 /* ---- They may ask phub's own strategies (strategies/consult.c). `how` is one of these, packed
  * as in option.h. It need not be the one that the hub goes by. */
 
 /* It is going to be asked. So that it can answer it begins to gather loads, or which nodes were
  * seen. One of each kind does at a time. */
-int ph_hub_consult(ph_hub *h, ph_kind kind, const void *how, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_consult(ph_hub *h, ph_kind kind, const void *how, size_t n);
 /* Can it be consulted, and has to be before it answers? */
 bool ph_strategy_gathers(const ph_strategy *t, ph_kind kind);
 bool ph_hub_asks(const ph_hub *h, ph_kind kind, const ph_strategy *t); /* goes by it, or consults */
 
 /* The nodes where a distribution strategy would have this child, the best one first: how many. Room
  * for all that ph_hub_target names. */
-int ph_hub_places(ph_hub *h, const void *how, size_t n, const char *id, size_t len,
-                  const ph_nodeent **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_places(ph_hub *h, const void *how, size_t n, const char *id, size_t len,
+                                const ph_nodeent **out);
 /* How many instances a redundancy strategy would have; SIZE_MAX: one on each node */
-int ph_strategy_copies(const ph_env *env, const void *how, size_t n, size_t *copies) PH_MUST_CHECK;
+[[nodiscard]] int ph_strategy_copies(const ph_env *env, const void *how, size_t n, size_t *copies);
 /* Of these nodes, at least one, the one whose instance is active, or else the first that the
  * distribution names: as it is when no strategy chooses. */
 size_t ph_hub_active(ph_hub *h, const char *id, size_t len, size_t count, const char *const *nodes);
 /* May children run, by a partition tolerance strategy? 1, 0, or PH_ENOTSUP: this hub cannot know.
  */
-int ph_hub_enough(ph_hub *h, const void *how, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_enough(ph_hub *h, const void *how, size_t n);
 
 #endif

@@ -39,7 +39,7 @@ typedef struct ph_trial_host {
 } ph_trial_host;
 
 /* Without this call a hub has no trial. Its list of static children must be complete. */
-int ph_hub_begin_trial(ph_hub *h, const ph_trial_host *host) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_begin_trial(ph_hub *h, const ph_trial_host *host);
 /* Somebody waits for the trial. Only then does it disturb children that have not failed. */
 void ph_hub_press_trial(ph_hub *h);
 /* True until the verdicts cover all start functions. */
@@ -60,11 +60,11 @@ typedef enum ph_hint {
 typedef void ph_on_hint(void *ctx, ph_hint hint, const ph_entry *entry, ph_key id, bool is_static);
 /* Lists this hub's hints for the node of that name, at most one of a kind for each start function.
  * `each` must not change the hub. PH_ENOMEM */
-int ph_hub_each_hint(ph_hub *h, ph_key name, ph_on_hint *each, void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_each_hint(ph_hub *h, ph_key name, ph_on_hint *each, void *ctx);
 /* No child counts as having worked on the node of that name, until it next leaves that node. */
 void ph_hub_forget_testimony(ph_hub *h, ph_key name);
 /* PH_EAGAIN: the trial has not begun. PH_ENOMEM */
-int ph_hub_take_hint(ph_hub *h, ph_hint hint, ph_key module, ph_key function,
-                     ph_key id) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_take_hint(ph_hub *h, ph_hint hint, ph_key module, ph_key function,
+                                   ph_key id);
 
 #endif

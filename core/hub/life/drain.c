@@ -170,7 +170,7 @@ static void over(ph_drain *d, int err) {
   d->err = err;
   d->over = true;
   /* The timer was armed, or has just fired: there is room for it. */
-  (void)!ph_timer_start(&d->hub->sys->timers, &d->timer, 0);
+  (void)ph_timer_start(&d->hub->sys->timers, &d->timer, 0);
 }
 
 static void completed(ph_hub *h, const ph_drain *d) {
@@ -249,7 +249,7 @@ static void on_timer(ph_timer *t) {
   ph_hub *h = d->hub;
   if (!d->over) look(h, d);
   if (!d->over) {
-    (void)!ph_timer_start(&h->sys->timers, t, ph_due(h->env, LOOK_MS)); /* it has just fired */
+    (void)ph_timer_start(&h->sys->timers, t, ph_due(h->env, LOOK_MS)); /* it has just fired */
   } else if (!ph_timer_armed(t)) {
     ph_list_remove(&d->list);
     finish(d);

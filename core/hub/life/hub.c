@@ -87,7 +87,7 @@ static void end_clone(ph_hub *h) {
     if (!m->twin) continue;
     ph_buf b;
     ph__head(h, &b, PH_H_NOHUB, 0);
-    (void)!ph__send(h, m, &b);
+    (void)ph__send(h, m, &b);
   }
   host->end ? host->end(host->ctx, h) : ph_hub_free(h);
 }
@@ -353,7 +353,7 @@ void ph_hub_free(ph_hub *h) {
     h->proc->data = NULL;
     h->proc->trap_exit = 0;
     h->proc->displaced = true;
-    (void)!ph_signal(h->sys, h->pid, h->pid, ph_reason_get(h->sys, why), true);
+    (void)ph_signal(h->sys, h->pid, h->pid, ph_reason_get(h->sys, why), true);
   }
   ph_list_remove(&h->all);
   ph_free(h->env, h->id);

@@ -121,7 +121,7 @@ static int renew(ph_node *n) {
 static void missed(ph_node *n, uint64_t peer) {
   const ph_port *port = &n->sys.port;
   n->missed = true;
-  (void)!port->command(port->ctx, PH_CMD_RESET, peer, 0, NULL, 0); /* else its next frame does it */
+  (void)port->command(port->ctx, PH_CMD_RESET, peer, 0, NULL, 0); /* else its next frame does it */
 }
 
 static void up(ph_node *n, uint64_t peer, uint64_t incarnation, const char *name, size_t len) {
@@ -170,7 +170,7 @@ static void no_hub(ph_node *n, ph_nodeent *from, uint64_t type, const char *id, 
   ph_w_uint(&b, PH_H_NOHUB);
   ph_w_str(&b, id, len);
   if (b.oom || port->command(port->ctx, PH_CMD_SEND, from->peer, 0, ph_buf_at(&b), ph_buf_size(&b)))
-    (void)!port->command(port->ctx, PH_CMD_RESET, from->peer, 0, NULL, 0);
+    (void)port->command(port->ctx, PH_CMD_RESET, from->peer, 0, NULL, 0);
   ph_buf_deinit(&b);
 }
 
@@ -299,7 +299,7 @@ void ph_node_event(ph_node *n, uint32_t type, uint64_t a, uint64_t b, const uint
     break;
   case PH_EV_RENEWED:
     n->renew = a;
-    (void)!renew(n);
+    (void)renew(n);
     break;
   default:
     break;

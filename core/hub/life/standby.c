@@ -39,7 +39,7 @@ void ph_standby_hears(ph_standby *s, uint64_t peer, const void *p, size_t n) {
   question q;
   q.peer = peer;
   if (n > PH_MAX_ID + 32 || ph_buf_size(&s->asked) >= ASKED_MOST || !read(p, n, &q)) return;
-  (void)!ph_buf_append(&s->asked, &q, sizeof q); /* without memory it is asked again */
+  (void)ph_buf_append(&s->asked, &q, sizeof q); /* without memory it is asked again */
 }
 
 /* SEALED [seals, number of the question]; ACK [flush, true: its hub has yet to read it] */

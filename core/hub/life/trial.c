@@ -229,7 +229,7 @@ static bool are_children_arriving(const ph_trial *t) {
 
 /* The timer is armed or has just fired, so there is room for it. */
 static void step_after(ph_trial *t, uint64_t ms) {
-  (void)!ph_timer_start(&t->hub->sys->timers, &t->timer, ph_due(t->hub->env, ms));
+  (void)ph_timer_start(&t->hub->sys->timers, &t->timer, ph_due(t->hub->env, ms));
 }
 
 static void step(ph_trial *t) {
@@ -253,7 +253,7 @@ static void step(ph_trial *t) {
 
 static void timer_fires(ph_timer *timer) {
   ph_trial *t = PH_CONTAINER(timer, ph_trial, timer);
-  (void)!ph_timer_start(&t->hub->sys->timers, timer, PH_NEVER - 1); /* keeps its room */
+  (void)ph_timer_start(&t->hub->sys->timers, timer, PH_NEVER - 1); /* keeps its room */
   step(t);
 }
 

@@ -111,7 +111,7 @@ static void wake(ph_function_trial *f, const ph_row *r) {
   ph_pid pid;
   f->wake = (ph_route){.done = woken};
   uint64_t due = ph_due(f->hub->env, PATIENCE_MS);
-  (void)!ph_hub_route(f->hub, f->witness.text, f->witness.len, 0, due, &f->wake, &pid);
+  (void)ph_hub_route(f->hub, f->witness.text, f->witness.len, 0, due, &f->wake, &pid);
 }
 
 /* Replicas cannot be pinned. One returns when this node no longer passes the child over. */

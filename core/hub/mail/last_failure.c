@@ -26,8 +26,8 @@ void ph__why_ask(ph_hub *h, const ph_pending *p, const ph_row *r) {
     if (f->state != PH_FACT_BACKOFF || ph__is_asleep(f) || f->owner == &h->self ||
         !ph__runs_hub(f->owner))
       continue;
-    (void)!ph__send_id(h, f->owner, PH_H_WHY, p->id,
-                       p->id_len); /* then the callers do not hear of it */
+    (void)ph__send_id(h, f->owner, PH_H_WHY, p->id,
+                      p->id_len); /* then the callers do not hear of it */
     return;
   }
 }

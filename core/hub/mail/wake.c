@@ -49,7 +49,7 @@ void ph__overtake(ph_hub *h, ph_pending *p, const ph_row *r) {
 
 void ph__wake_unlisted(ph_hub *h, const char *id, size_t n) {
   ph_member *to = ph_hub_find(h, id, n) ? NULL : ph__arbiter_of(h, ph_ring_hash(id, n));
-  if (to) (void)!(to == &h->self ? h->directory->find : ph__ask)(h, to, id, n, ph__question(h));
+  if (to) (void)(to == &h->self ? h->directory->find : ph__ask)(h, to, id, n, ph__question(h));
 }
 
 int ph__on_wake(ph_hub *h, ph_member *m, ph_reader *r) {

@@ -57,7 +57,7 @@ static inline int ph__either_disk(int a, int b) {
   return a > 0 || b > 0 ? 1 : a < b ? a : b;
 }
 void ph__w_disk(ph_buf *b, int disk);
-int ph__r_disk(ph_reader *r, int *disk) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_disk(ph_reader *r, int *disk);
 
 void ph__acks_ask(ph_hub *h);            /* at the end of a turn: for what fences wait for */
 uint64_t ph__acks_late(const ph_hub *h); /* when to ask again; PH_NEVER: nothing is urgent */

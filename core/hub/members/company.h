@@ -39,7 +39,7 @@ void ph__company_end(ph_hub *h);
 /* PH_COMPANY_FIELDS of a message VIEW, and the same as a record of the storage */
 enum { PH_COMPANY_FIELDS = 5 };
 void ph__w_company(const ph_hub *h, ph_buf *b, bool record);
-int ph__r_company(ph_hub *h, ph_member *m, ph_reader *r) PH_MUST_CHECK; /* m is self: the record */
+[[nodiscard]] int ph__r_company(ph_hub *h, ph_member *m, ph_reader *r); /* m is self: the record */
 bool ph__is_renamed(const ph_hub *h); /* Another name had this storage before this hub. */
 void ph__company_gone(ph_hub *h, ph_member *m, bool handed_on);
 void ph__company_forget(ph_hub *h, const char *name, size_t n);

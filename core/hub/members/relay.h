@@ -23,11 +23,11 @@ typedef struct ph_relays {
 } ph_relays;
 
 /* Sends changes, a message, this way: to so many members at first. Frees the buffer. */
-int ph__relay(ph_hub *h, ph_buf *changes, size_t recipients) PH_MUST_CHECK;
+[[nodiscard]] int ph__relay(ph_hub *h, ph_buf *changes, size_t recipients);
 /* The same, but `tell` gets the changes to the others: it gives them what ph_hub_sync_apply takes
  * there. Those that have not got them in a while ask this hub. */
-int ph__relay_by(ph_hub *h, ph_buf *changes, void (*tell)(void *arg, const ph_buf *b, bool adds),
-                 void *arg) PH_MUST_CHECK;
+[[nodiscard]] int ph__relay_by(ph_hub *h, ph_buf *changes,
+                               void (*tell)(void *arg, const ph_buf *b, bool adds), void *arg);
 /* Writes changes, a message, as ph_hub_sync_apply takes them. Number 0: nobody waits for them. */
 void ph__relay_write(const ph_hub *h, uint64_t number, const void *changes, size_t n, ph_buf *out);
 /* A step, in each turn. When to take the next one, ns; PH_NEVER: there is nothing to do. */
@@ -46,10 +46,10 @@ typedef struct ph_relayed { /* a message with changes, as it came from one on th
   ph_reader rows;
 } ph_relayed;
 
-int ph__relayed_read(ph_hub *h, ph_reader *r, ph_relayed *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__relayed_read(ph_hub *h, ph_reader *r, ph_relayed *out);
 bool ph__relayed_is_new(const ph_relayed *x); /* Do its rows belong into the registry? */
 /* They are there, or need not be: passes them on. */
-int ph__relayed_taken(ph_hub *h, const ph_relayed *x) PH_MUST_CHECK;
+[[nodiscard]] int ph__relayed_taken(ph_hub *h, const ph_relayed *x);
 ph_on_message ph__on_told, ph__on_want;
 
 typedef struct ph_held_frame { /* what waits for changes of its sender */
@@ -60,7 +60,7 @@ typedef struct ph_held_frame { /* what waits for changes of its sender */
 } ph_held_frame;
 
 /* Keeps what this member says while m->told.waits_for is set. PH_EBUSY: too much waits. */
-int ph__relay_hold(ph_member *m, uint64_t type, const ph_reader *r) PH_MUST_CHECK;
+[[nodiscard]] int ph__relay_hold(ph_member *m, uint64_t type, const ph_reader *r);
 ph_held_frame *ph__relay_next(ph_member *m); /* free it; NULL: none that may go on */
 void ph__relay_end(ph_member *m); /* what it said before is lost, and will be said again */
 

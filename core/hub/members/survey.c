@@ -20,8 +20,8 @@ static void over(ph_timer *t) {
 static void settle(ph_survey *s, ph_survey_row *row, int err) {
   row->err = err;
   if (--s->open == 0)
-    (void)!ph_timer_start(&s->sys->timers, &s->timer,
-                          0); /* The timer is armed, so this cannot fail. */
+    (void)ph_timer_start(&s->sys->timers, &s->timer,
+                         0); /* The timer is armed, so this cannot fail. */
 }
 
 static ph_survey_row *row_of(ph_survey *s, const ph_nodeent *node) {

@@ -280,6 +280,6 @@ void ph__tell_bye(ph_hub *h, bool will_return) {
     ph__head(h, &b, PH_H_BYE, 2);
     ph_w_bool(&b, h->life.handed_on);
     ph_w_bool(&b, will_return);
-    (void)!ph__send(h, m, &b);
+    (void)ph__send(h, m, &b);
   }
 }

@@ -32,6 +32,6 @@ void ph__types_confirm(ph_hub *h);
 void ph__types_drop_unconfirmed(ph_hub *h);
 void ph__types_write(const ph_hub *h, ph_buf *out);
 /* The count must be level with the one that the entries belong to. */
-int ph__types_merge(ph_hub *h, ph_reader *r, uint32_t count) PH_MUST_CHECK;
+[[nodiscard]] int ph__types_merge(ph_hub *h, ph_reader *r, uint32_t count);
 
 #endif

@@ -57,6 +57,6 @@ int64_t ph__uptime_now(const ph_hub *h);
 void ph__uptime_advance(ph_hub *h, uint64_t ms, int64_t counted_at); /* neither goes back */
 void ph__uptime_write(const ph_hub *h, ph_buf *out);
 /* Merges what a member has sent, or what was stored. */
-int ph__uptime_merge(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
+[[nodiscard]] int ph__uptime_merge(ph_hub *h, ph_reader *r);
 
 #endif

@@ -131,7 +131,7 @@ static packet *transmit(ph_memdb *db, uint64_t identity, ph_key request, uint64_
 /* ---- Clients */
 
 static void arm(connection *c, uint64_t due) { /* The timer is always armed, so this cannot fail. */
-  (void)!ph_timer_start(&c->node->sys.timers, &c->timer, due);
+  (void)ph_timer_start(&c->node->sys.timers, &c->timer, due);
 }
 
 static void await(connection *c, uint64_t delay) {

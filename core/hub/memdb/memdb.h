@@ -57,10 +57,10 @@ bool ph_memdb_contains(const ph_memdb *db, ph_key text); /* in any state or reco
 uint64_t ph_memdb_identity(ph_key name, ph_key hub);
 /* Executes a request at once, with no faults but those of rows. PH_EMALFORMED, PH_EREFUSED. Aborts
  * if memory runs out. */
-int ph_memdb_execute(ph_memdb *db, uint64_t identity, ph_key request, ph_buf *reply) PH_MUST_CHECK;
+[[nodiscard]] int ph_memdb_execute(ph_memdb *db, uint64_t identity, ph_key request, ph_buf *reply);
 
 /* A connection for a hub of that node. PH_ESTORAGE: the database is out of reach. PH_ENOMEM */
-int ph_memdb_connect(ph_memdb *db, int host, ph_node *node, ph_key name, ph_key hub,
-                     ph_database **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_memdb_connect(ph_memdb *db, int host, ph_node *node, ph_key name, ph_key hub,
+                                   ph_database **out);
 
 #endif

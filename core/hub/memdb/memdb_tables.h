@@ -19,7 +19,7 @@ bool ph__memdb_contains(const ph_memdb_tables *t, ph_key text);
 /* Writes outcomes: CREATED for each PH_DB_TAKE whose row is missing now, and NO for the others.
  * False if there is no such operation. */
 bool ph__memdb_preview(ph_memdb_tables *t, uint64_t hub, ph_key request, ph_buf *outcomes);
-int ph__memdb_execute(ph_memdb_tables *t, uint64_t hub, ph_key request,
-                      ph_buf *reply) PH_MUST_CHECK;
+[[nodiscard]] int ph__memdb_execute(ph_memdb_tables *t, uint64_t hub, ph_key request,
+                                    ph_buf *reply);
 
 #endif

@@ -57,7 +57,7 @@ static void pass_over(ph_hub *h, const ph_move *m) {
   bool fails_drain = from && !from->leaving && ph__drained(from) && h->placement.reserve.size > 0;
   if (!fails_drain && !(m->state && (fails_there || fails_leaver))) return;
   keep_reason(h, m);
-  (void)!ph__own_pass(c); /* without memory, the old place asks this one again */
+  (void)ph__own_pass(c); /* without memory, the old place asks this one again */
 }
 
 /* The process is killed. Its state waits for the next instance, here or on another node.

@@ -37,7 +37,7 @@ const ph_able *ph__able_here(ph_hub *h, ph_entry *e);
 bool ph__able_asks(const ph_hub *h); /* Has a member yet to answer that? */
 /* A start has shown that this node lacks the child's start function. `why` is logged when that is
  * news. PH_ENOMEM: the others were not told. */
-int ph__lacks_here(ph_hub *h, const ph_row *r, ph_entry *e, int err, const char *why) PH_MUST_CHECK;
+[[nodiscard]] int ph__lacks_here(ph_hub *h, const ph_row *r, ph_entry *e, int err, const char *why);
 
 /* A start names it. What this node lacked may be there by now, so it looks again at once. */
 void ph__able_look(ph_hub *h, const ph_entry *e);

@@ -58,9 +58,9 @@ typedef struct ph_quorum { /* times in ns */
 } ph_quorum;
 
 /* ---- partition.c */
-int ph__quorum_begin(ph_hub *h) PH_MUST_CHECK;
+[[nodiscard]] int ph__quorum_begin(ph_hub *h);
 void ph__quorum_end(ph_hub *h);
-bool ph__partition_look(ph_hub *h) PH_MUST_CHECK; /* true: it is partitioned, or no longer */
+[[nodiscard]] bool ph__partition_look(ph_hub *h); /* true: it is partitioned, or no longer */
 void ph__partition_when_free(ph_hub *h);          /* renews free_at */
 bool ph__awaits_leases(const ph_hub *h); /* for those of other nodes to arrive, or to end */
 /* For the `may_run` of strategies that count only the nodes which the hub has met. After a restart
@@ -68,7 +68,7 @@ bool ph__awaits_leases(const ph_hub *h); /* for those of other nodes to arrive, 
  * member with a quorum, or a majority of itself and the targets of `join`. */
 bool ph__has_found_cluster(ph_hub *h);
 bool ph__lacks_cluster(const ph_hub *h); /* the last answer of that was false */
-int ph__partition_node(ph_hub *h, ph_member *m, bool up) PH_MUST_CHECK;
+[[nodiscard]] int ph__partition_node(ph_hub *h, ph_member *m, bool up);
 void ph__partition_again(ph_hub *h, ph_member *m);
 /* May children run, as far as the strategy says that one of the host's consults? */
 bool ph__partition_consulted(ph_hub *h);
@@ -97,7 +97,7 @@ typedef struct ph_seen_list {
 
 /* A list of those in the view, who are known before they go, so that this takes no memory. Those
  * that have gone are taken over from the list `before`, or NULL. */
-int ph__seen_begin(ph_hub *h, ph_seen_list *s, const ph_seen_list *before) PH_MUST_CHECK;
+[[nodiscard]] int ph__seen_begin(ph_hub *h, ph_seen_list *s, const ph_seen_list *before);
 void ph__seen_end(ph_hub *h, ph_seen_list *s);
 /* NULL: unknown */
 ph_seen *ph__seen_find(const ph_hub *h, const ph_seen_list *s, const char *name, size_t len);
@@ -126,10 +126,10 @@ typedef struct ph_leases {
 } ph_leases;
 
 /* Those of `before` go on. NULL: there are none; forgetful: some may have been forgotten. */
-int ph__leases_begin(ph_hub *h, ph_leases *l, const ph_leases *before,
-                     bool forgetful) PH_MUST_CHECK;
+[[nodiscard]] int ph__leases_begin(ph_hub *h, ph_leases *l, const ph_leases *before,
+                                   bool forgetful);
 void ph__leases_end(ph_hub *h, ph_leases *l);
-int ph__leases_node(ph_hub *h, ph_leases *l, const ph_member *m, bool up) PH_MUST_CHECK;
+[[nodiscard]] int ph__leases_node(ph_hub *h, ph_leases *l, const ph_member *m, bool up);
 /* Waits for forgotten leases again, until a quorum of other members shows them to be harmless. */
 void ph__leases_drop_witnesses(ph_hub *h, ph_leases *l);
 ph_vouch ph__lease_from(const ph_hub *h, const ph_member *m);
@@ -173,15 +173,15 @@ bool ph__votes_has(const ph_votes *v, const char *name, size_t len);
 bool ph__votes_fits(const ph_votes *v, const char *name, size_t len);
 uint64_t ph__votes_free(const ph_votes *v);   /* places that nobody has taken */
 uint64_t ph__votes_needed(const ph_votes *v); /* more than half */
-int ph__votes_set(ph_votes *v, const char *name, size_t len, bool on) PH_MUST_CHECK;
+[[nodiscard]] int ph__votes_set(ph_votes *v, const char *name, size_t len, bool on);
 /* 1: v has changed. PH_ENOMEM: it may have, too. PH_ETOOLARGE: too many names, and it has not. */
-int ph__votes_merge(ph_votes *v, const ph_votes *from) PH_MUST_CHECK;
+[[nodiscard]] int ph__votes_merge(ph_votes *v, const ph_votes *from);
 /* Of two lists that did not begin as one, which replaces the other? */
 bool ph__votes_wins(const ph_votes *a, const ph_votes *b);
 bool ph__votes_same(const ph_votes *a, const ph_votes *b);
 /* Have those with a vote in `a` one in `b`, too, and are no votes free in either? */
 bool ph__votes_within(const ph_votes *a, const ph_votes *b);
 void ph__votes_write(const ph_votes *v, ph_buf *b);
-int ph__votes_read(ph_hub *h, ph_reader *r, ph_votes *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__votes_read(ph_hub *h, ph_reader *r, ph_votes *out);
 
 #endif

@@ -28,8 +28,8 @@ uint64_t ph__spec_hash(const ph_spec *s);                            /* the same
 ph_static *ph__static_of(const ph_statics *l, const ph_row *r);      /* NULL: the list lacks it */
 ph_static *ph__static_like(const ph_statics *l, const ph_static *x); /* the entry with its id */
 uint64_t ph__static_identity(const ph_static *x); /* a hash of its spec and metadata */
-int ph__statics_add_since(ph_statics *l, ph_key id, ph_spec *spec, ph_bytes *meta,
-                          uint64_t since) PH_MUST_CHECK;
+[[nodiscard]] int ph__statics_add_since(ph_statics *l, ph_key id, ph_spec *spec, ph_bytes *meta,
+                                        uint64_t since);
 /* True if the stop is that of a child with this entry, which may be NULL. */
 bool ph__stop_is_of(const ph_stopped *s, const ph_static *x);
 /* > 0: a is the one to keep; 0: they say the same */

@@ -395,10 +395,10 @@ ph_ended *ph__ended_find(const ph_row *r, ph_number num); /* NULL: it has no tom
 int ph__ended_learn(ph_hub *h, const char *name, size_t n, uint64_t incarnation, ph_range r);
 bool ph__ended_sweep(ph_hub *h);
 /* The same for one row. Call it before the row gets a start, which must meet no ended rival. */
-int ph__row_sweep(ph_hub *h, ph_row *r) PH_MUST_CHECK;
+[[nodiscard]] int ph__row_sweep(ph_hub *h, ph_row *r);
 ph_requester *ph__requester_after(const ph_hub *h, const ph_requester *q); /* NULL: the first */
 /* Forgets what that node has asked for, in its incarnations up to this one */
-int ph__ended_forget(ph_hub *h, const char *name, size_t n, uint64_t incarnation) PH_MUST_CHECK;
+[[nodiscard]] int ph__ended_forget(ph_hub *h, const char *name, size_t n, uint64_t incarnation);
 void ph__ended_tick(ph_hub *h);
 size_t ph__ended_bucket(const ph_requester *q, uint64_t first); /* of the range that begins there */
 void ph__ended_free(ph_hub *h, ph_ended *e);
@@ -442,7 +442,7 @@ static inline uint32_t ph__next_round(const ph_row *r) {
 
 /* ---- tag.c */
 /* the tag in that metadata, a reference more; NULL: none */
-int ph__tag_of(ph_hub *h, ph_bytes *meta, ph_tag **out) PH_MUST_CHECK;
+[[nodiscard]] int ph__tag_of(ph_hub *h, ph_bytes *meta, ph_tag **out);
 void ph__tag_unref(ph_hub *h, ph_tag *t);
 /* A new intent's record, which takes the reference over; t NULL: it has none. */
 void ph__tag_put(ph_intent *in, ph_row *r, ph_tag *t);

@@ -8,7 +8,7 @@
 #include "hub/registry/registry.h"
 
 /* Adds some thousand rows. 0: all rows are in order. PH_EAGAIN: call again. PH_ENOMEM */
-int ph__sorted_build(ph_hub *h) PH_MUST_CHECK;
+[[nodiscard]] int ph__sorted_build(ph_hub *h);
 void ph__sorted_drop(ph_hub *h);
 void ph__sorted_add(ph_hub *h, const ph_row *r);    /* a row that has been made */
 void ph__sorted_remove(ph_hub *h, const ph_row *r); /* a row that is about to be freed */

@@ -117,7 +117,7 @@ ph_batch *ph__batch(ph_hub *h, ph_batch **slot, uint64_t type);
 void ph__batch_reset(ph_hub *h, ph_batch *b);
 void ph__batch_free(ph_hub *h, ph_batch *b); /* NULL allowed */
 size_t ph__batch_size(const ph_batch *b);
-int ph__batch_pack(ph_hub *h, ph_batch *b, ph_buf *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__batch_pack(ph_hub *h, ph_batch *b, ph_buf *out);
 void ph__w_batch(ph_hub *h, const ph_batch *b, ph_buf *out);    /* appends that message */
 uint32_t ph__batch_node(ph_batch *b, uint32_t node);            /* its place in the table */
 uint32_t ph__batch_spec(ph_hub *h, ph_batch *b, ph_spec *spec); /* likewise */
@@ -132,8 +132,8 @@ typedef struct ph_rows { /* a received message with rows */
   uint32_t more_fields; /* how many of these are left: count down as they are read */
 } ph_rows;
 
-int ph__rows_read(ph_hub *h, ph_reader *r, ph_rows *out) PH_MUST_CHECK;
-int ph__rows_next(ph_rows *in) PH_MUST_CHECK; /* 1: there is a row; 0: none is left; or an error */
+[[nodiscard]] int ph__rows_read(ph_hub *h, ph_reader *r, ph_rows *out);
+[[nodiscard]] int ph__rows_next(ph_rows *in); /* 1: there is a row; 0: none is left; or an error */
 void ph__rows_free(ph_hub *h, ph_rows *in);
 
 /* ---- rows.c: PH_EMALFORMED, PH_ENOMEM; ids and bytes that were read stand in the message */
@@ -198,15 +198,15 @@ typedef struct ph_moving { /* a row of MOVE */
 void ph__w_bytes(ph_buf *b, const void *p, size_t n); /* p is NULL: nil */
 
 void ph__w_number(ph_batch *b, ph_number num);
-int ph__r_number(ph_rows *in, ph_number *out) PH_MUST_CHECK;
-int ph__r_spec(ph_rows *in, ph_spec **out) PH_MUST_CHECK;              /* borrowed */
-int ph__r_meta(ph_hub *h, ph_reader *r, ph_bytes **out) PH_MUST_CHECK; /* with a reference */
+[[nodiscard]] int ph__r_number(ph_rows *in, ph_number *out);
+[[nodiscard]] int ph__r_spec(ph_rows *in, ph_spec **out);              /* borrowed */
+[[nodiscard]] int ph__r_meta(ph_hub *h, ph_reader *r, ph_bytes **out); /* with a reference */
 
 void ph__w_fact(ph_batch *b, const ph_fact *f);
 void ph__w_fact_with(ph_batch *b, const ph_fact *f, ph_testimony testimony, bool is_crashing);
 ph_testimony ph__r_testimony(ph_rows *in); /* after ph__r_fact */
 bool ph__r_is_crashing(ph_rows *in);       /* the same */
-int ph__r_fact(ph_rows *in, const char **id, size_t *n, ph_fact *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_fact(ph_rows *in, const char **id, size_t *n, ph_fact *out);
 
 void ph__w_row(ph_hub *h, ph_batch *b, const ph_row *r, bool live); /* with all tombstones */
 /* The live starts, and the last ones that have ended. The receiver may have missed such an end, and
@@ -216,27 +216,27 @@ void ph__w_starts(ph_hub *h, ph_batch *b, const ph_row *r);
 void ph__w_ended(ph_batch *b, const ph_row *r, ph_number num, bool is_durable);
 /* A row of CHANGES: its id, a count and so many intents, a count and so many ended numbers, and
  * whether it is a static child that was stopped. */
-int ph__r_id(ph_rows *in, const char **id, size_t *n) PH_MUST_CHECK;
-int ph__r_intent(ph_hub *h, ph_rows *in, ph_intent *out) PH_MUST_CHECK; /* with a ref. on meta */
-int ph__r_ended(ph_rows *in, ph_number *num, uint64_t *cause) PH_MUST_CHECK;
-int ph__r_stopped(ph_rows *in, ph_stopped *out) PH_MUST_CHECK; /* 1: there was one; 0: none */
+[[nodiscard]] int ph__r_id(ph_rows *in, const char **id, size_t *n);
+[[nodiscard]] int ph__r_intent(ph_hub *h, ph_rows *in, ph_intent *out); /* with a ref. on meta */
+[[nodiscard]] int ph__r_ended(ph_rows *in, ph_number *num, uint64_t *cause);
+[[nodiscard]] int ph__r_stopped(ph_rows *in, ph_stopped *out); /* 1: there was one; 0: none */
 
 void ph__w_request(ph_hub *h, ph_batch *b, const ph_request *q);
-int ph__r_request(ph_hub *h, ph_rows *in, ph_request *out) PH_MUST_CHECK; /* likewise */
+[[nodiscard]] int ph__r_request(ph_hub *h, ph_rows *in, ph_request *out); /* likewise */
 void ph__w_answer(ph_hub *h, ph_batch *b, const ph_answer *a);
-int ph__r_answer(ph_hub *h, ph_rows *in, ph_answer *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_answer(ph_hub *h, ph_rows *in, ph_answer *out);
 void ph__w_numbered(ph_batch *b, const ph_row *r, ph_number num); /* SETTLED, UNSURE */
-int ph__r_numbered(ph_rows *in, const char **id, size_t *n, ph_number *num) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_numbered(ph_rows *in, const char **id, size_t *n, ph_number *num);
 struct ph_static;
 void ph__w_static(ph_hub *h, ph_batch *b, const struct ph_static *x);
-int ph__r_static(ph_hub *h, ph_rows *in, const char **id, size_t *n, ph_spec **spec,
-                 ph_bytes **meta) PH_MUST_CHECK; /* with a reference on meta */
+[[nodiscard]] int ph__r_static(ph_hub *h, ph_rows *in, const char **id, size_t *n, ph_spec **spec,
+                               ph_bytes **meta); /* with a reference on meta */
 struct ph_permit;
 void ph__w_permit(ph_batch *b, const struct ph_permit *p);
-int ph__r_permit(ph_rows *in, const char **id, size_t *n, struct ph_permit *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_permit(ph_rows *in, const char **id, size_t *n, struct ph_permit *out);
 void ph__w_letter(ph_hub *h, ph_batch *b, const ph_letter *x);
-int ph__r_letter(ph_hub *h, ph_rows *in, ph_letter *out) PH_MUST_CHECK; /* owns out->meta */
+[[nodiscard]] int ph__r_letter(ph_hub *h, ph_rows *in, ph_letter *out); /* owns out->meta */
 void ph__w_moving(ph_batch *b, const ph_moving *x);
-int ph__r_moving(ph_rows *in, ph_moving *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_moving(ph_rows *in, ph_moving *out);
 
 #endif

@@ -22,7 +22,7 @@ ph_row_stored ph_row_measure_stored(const ph_row *r);
 /* Reads the next slice of the child's evicted records, and adds the bytes of its rows to *rows.
  * *cursor begins at 0. 1: there may be more. PH_ENOTFOUND: nothing is evicted, or the child has two
  * copies here. Or the storage's error. */
-int ph_hub_measure_evicted(ph_hub *h, ph_key id, uint64_t *cursor, size_t *rows) PH_MUST_CHECK;
+[[nodiscard]] int ph_hub_measure_evicted(ph_hub *h, ph_key id, uint64_t *cursor, size_t *rows);
 
 /* True if this node has records which show that the child stays only for its keys or messages. */
 bool ph_row_has_ended_state(const ph_row *r);

@@ -32,7 +32,7 @@ void ph__statics_free(ph_hub *h);
 bool ph__statics_send(ph_hub *h, ph_member *m);
 void ph__w_list(ph_hub *h, ph_buf *b);          /* begins `b` with the message LIST */
 void ph__w_statics(const ph_hub *h, ph_buf *b); /* which list this is: 3 fields */
-int ph__r_statics(ph_hub *h, ph_member *m, ph_reader *r) PH_MUST_CHECK; /* those of a member */
+[[nodiscard]] int ph__r_statics(ph_hub *h, ph_member *m, ph_reader *r); /* those of a member */
 ph_on_message ph__on_list;
 ph_on_row ph__on_static;
 

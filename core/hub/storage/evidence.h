@@ -9,10 +9,10 @@
 #include "hub/host/database.h"
 
 /* Do the storages know of all children and claims? */
-int ph__evidence_check_hub(const ph_hub *h, ph_export *to) PH_MUST_CHECK;
+[[nodiscard]] int ph__evidence_check_hub(const ph_hub *h, ph_export *to);
 /* Can no other node have a later copy than `latest`, which may be NULL? */
-int ph__evidence_check_copy(const ph_hub *h, const ph_reg *reg, const ph_copy *latest,
-                            ph_export *to) PH_MUST_CHECK;
+[[nodiscard]] int ph__evidence_check_copy(const ph_hub *h, const ph_reg *reg, const ph_copy *latest,
+                                          ph_export *to);
 /* True if the storages have copies that the child could continue from, and all are damaged. */
 bool ph__evidence_shows_ruin(ph_hub *h, const ph_reg *reg);
 

@@ -74,14 +74,14 @@ void ph__storage_end(ph_hub *h);     /* before the other rooms: their end is not
 uint64_t ph__storage_run(ph_hub *h); /* at the end of a turn; when to call again, ns */
 
 /* ---- records.c */
-int ph__records_read(ph_hub *h) PH_MUST_CHECK; /* PH_EDAMAGED, PH_ENOMEM, or as the store says */
+[[nodiscard]] int ph__records_read(ph_hub *h); /* PH_EDAMAGED, PH_ENOMEM, or as the store says */
 /* As ph_store.write wants them. keys NULL: all. */
-int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out);
 
 /* ---- verify.c */
 enum { PH_VERIFIER_FIELDS = 3 };
 void ph__w_verifier(const ph_hub *h, ph_buf *b);
-int ph__r_verifier(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_verifier(ph_hub *h, ph_reader *r);
 void ph__verify_loaded(ph_hub *h); /* all records are read */
 void ph__verify_files_checked(ph_hub *h);
 uint64_t ph__verify_run(ph_hub *h); /* needs a store; when to call again, ns */

@@ -42,12 +42,12 @@ enum { PH_LACKING = 128, PH_STRATEGY_TEXT = 256, PH_STRATEGIES_MAX = 64 * 1024 }
 /* Reads data (NULL: the default strategies) and makes their states, which have yet to begin.
  * PH_EMISMATCH: this release lacks a strategy or an option, or cannot use its value; `lacking`, of
  * PH_LACKING bytes, then says which. */
-int ph__strategies_read(const ph_hub *h, const void *p, size_t n, ph_strategies *out,
-                        char *lacking) PH_MUST_CHECK;
+[[nodiscard]] int ph__strategies_read(const ph_hub *h, const void *p, size_t n, ph_strategies *out,
+                                      char *lacking);
 void ph__strategies_free(const ph_env *env, ph_strategies *s); /* those that do not act */
 /* One of phub's own, and its state; NULL: the default one */
-int ph__strategy_read(const ph_env *env, ph_kind kind, const void *p, size_t n,
-                      ph_acting *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__strategy_read(const ph_env *env, ph_kind kind, const void *p, size_t n,
+                                    ph_acting *out);
 void ph__strategy_free(const ph_env *env, const ph_acting *s); /* its state */
 /* Have both the same strategy of this kind, with the same options? */
 bool ph__strategies_same(const ph_strategies *a, const ph_strategies *b, ph_kind kind);
@@ -55,10 +55,10 @@ void ph__strategy_text(const ph_strategies *s, ph_kind kind, char out[PH_STRATEG
 uint64_t ph__option_ms(double ms); /* the value of a PH_OPTION_MS, rounded up */
 
 /* ---- selection.c */
-int ph__strategies_begin(ph_hub *h, const void *p, size_t n) PH_MUST_CHECK; /* a new hub's own */
+[[nodiscard]] int ph__strategies_begin(ph_hub *h, const void *p, size_t n); /* a new hub's own */
 void ph__strategies_end(ph_hub *h);
 /* Another view: whose strategies apply? 1: others than before; PH_ENOMEM: they were not made. */
-int ph__strategies_view(ph_hub *h) PH_MUST_CHECK;
+[[nodiscard]] int ph__strategies_view(ph_hub *h);
 /* Is there a hub that does not leave, and has some that this one lacks? */
 bool ph__lacks_theirs(ph_hub *h);
 void ph__work_again(ph_hub *h);              /* there is none any more */

@@ -22,7 +22,7 @@ ph_on_message ph__on_ended;
 
 /* ---- early.c */
 void ph__send_ranges_sent(ph_hub *h, const ph_member *to);
-int ph__ranges_arrived(ph_hub *h, ph_member *m) PH_MUST_CHECK; /* applies the held changes */
+[[nodiscard]] int ph__ranges_arrived(ph_hub *h, ph_member *m); /* applies the held changes */
 void ph__await_ranges(ph_member *m);                           /* again, and drops them */
 ph_on_message ph__on_changes, ph__on_ranges_sent;
 

@@ -98,7 +98,7 @@ void hs_kid_end(hs_kid *k, const char *why) {
   k->ends = true;
   ph_sys *s = &k->n->node.sys;
   ph_bytes *reason = ph_reason_str(s, why, strlen(why));
-  if (reason) (void)!ph_signal(s, k->proc->pid, k->proc->pid, reason, true);
+  if (reason) (void)ph_signal(s, k->proc->pid, k->proc->pid, reason, true);
   ph_bytes_unref(k->n->node.env, reason);
 }
 
@@ -113,7 +113,7 @@ static void kid_timer(ph_timer *t) {
   }
   k->awake = !k->awake;
   if (k->awake) ph_ready(k->proc);
-  (void)!ph_timer_start(&k->proc->sys->timers, t, ph_due(&k->n->env, k->awake ? 1 : LAZY_MS));
+  (void)ph_timer_start(&k->proc->sys->timers, t, ph_due(&k->n->env, k->awake ? 1 : LAZY_MS));
 }
 
 static ph_pid kid_new(hs_node *n, int id, char kind, const ph_spec *spec, ph_number num) {
@@ -140,8 +140,8 @@ static ph_pid kid_new(hs_node *n, int id, char kind, const ph_spec *spec, ph_num
   if (kind == 'l')
     k->awake = ph_timer_start(&n->node.sys.timers, &k->timer, ph_due(&n->env, LAZY_MS)) != 0;
   if (kind == 'b')
-    (void)!ph_timer_start(&n->node.sys.timers, &k->timer,
-                          ph_due(&n->env, 1 + te_below(&s->te, BRIEF_MS)));
+    (void)ph_timer_start(&n->node.sys.timers, &k->timer,
+                         ph_due(&n->env, 1 + te_below(&s->te, BRIEF_MS)));
   s->live[n->host][id]++;
   s->running++;
   trace(k, "runs");

@@ -158,7 +158,7 @@ static void publish(world *w, int node, int i, int topic) {
 static void end(world *w, int node, int i) {
   ph_proc *p = w->at[node][i].p;
   ph_bytes *why = ph_reason_get(p->sys, PH_REASON_KILLED);
-  (void)!ph_signal(p->sys, 0, p->pid, why, true);
+  (void)ph_signal(p->sys, 0, p->pid, why, true);
 }
 
 /* ---- What is true */

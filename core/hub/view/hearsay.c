@@ -91,7 +91,7 @@ static void tell(ph_hub *h, const ph_member *to, const ph_member *m, uint64_t se
     ph_w_uint(&b, m->leases_over > now ? (m->leases_over - now) / PH_MS(1) + 1 : 0);
     ph_w_bin(&b, given ? (const void *)given->data : "", given ? given->len : 0);
     ph_w_raw(&b, r.p, ph_reader_left(&r));
-    (void)!ph__send(h, to, &b);
+    (void)ph__send(h, to, &b);
   }
   ph_buf_deinit(&facts);
 }

@@ -100,7 +100,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
    * long they vouch for it. */
   if (known && !was && m->leased_until && m->age > NEW_MS)
     h->quorum.strays_end = ph_now(h->env) + ph__lease_from(h, &h->self).wait;
-  if (known) (void)!ph__partition_node(h, m, false); /* cannot fail */
+  if (known) (void)ph__partition_node(h, m, false); /* cannot fail */
   /* The strategy reads this flag in the call above, so it is cleared last. */
   m->leaving = false;
   h->quorum.lost = m->node;
@@ -346,7 +346,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   ph__refuse_before(h, required_release);
   if (observes) m->will_return = false;
   read_freeze(h, m, additions);
-  if (!observes) (void)!ph__uptime_merge(h, &additions);     /* the next probe brings it too */
+  if (!observes) (void)ph__uptime_merge(h, &additions);      /* the next probe brings it too */
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;
   bool other_rank = m->phase == PH_INCLUDED && m->since != since;

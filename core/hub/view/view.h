@@ -50,7 +50,7 @@ void ph__footing_check(ph_hub *h); /* the same, after news of the company */
 void ph__settle_check(ph_hub *h);
 void ph__meeting_check(ph_hub *h);
 void ph__include(ph_hub *h);                           /* takes into the view who may enter it */
-int ph__let_in(ph_hub *h, ph_member *m) PH_MUST_CHECK; /* one of them; ph__view_changed follows */
+[[nodiscard]] int ph__let_in(ph_hub *h, ph_member *m); /* one of them; ph__view_changed follows */
 ph_on_message ph__on_view;
 
 /* ---- meet.c */
@@ -61,7 +61,7 @@ void ph__node_reset(ph_hub *h, ph_nodeent *n); /* its link was made anew: frames
 void ph__node_resumed(ph_hub *h, uint64_t frozen_at, uint64_t resumed_at); /* this one; ns */
 void ph__meet_again(ph_hub *h, ph_member *m);
 void ph__meeting_begins(ph_hub *h, ph_member *m); /* it runs the hub */
-int ph__keep_strategies(ph_hub *h, ph_member *m, const uint8_t *p, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int ph__keep_strategies(ph_hub *h, ph_member *m, const uint8_t *p, size_t n);
 void ph__greet(ph_hub *h);          /* all nodes in view that it does not know yet */
 void ph__greet_clusters(ph_hub *h); /* as ph__durable_greets says */
 void ph__greet_releases(ph_hub *h); /* after ph__refuse_before */

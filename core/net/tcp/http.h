@@ -41,7 +41,7 @@ typedef struct ph_http_config {
 
 /* The interpreter's thread only, without the mutex. The config's texts are copied. PH_ENOMEM, and
  * why it cannot listen */
-int ph_http_new(ph_loop *l, const ph_http_config *cfg, ph_http **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_http_new(ph_loop *l, const ph_http_config *cfg, ph_http **out);
 void ph_http_free(ph_http *h); /* before the loop; NULL is allowed */
 /* The next request that waits for a reply, once. False: there is none. */
 bool ph_http_take(ph_http *h, ph_http_request *out);

@@ -34,7 +34,7 @@ typedef struct ph__http_listener {
 enum { PH__HTTP_LISTENER_HANDLES = 2 };
 
 /* `loop`, `ctx` and the callbacks are set by the caller. */
-int ph__http_listen(ph__http_listener *l, const char *address) PH_MUST_CHECK;
+[[nodiscard]] int ph__http_listen(ph__http_listener *l, const char *address);
 /* on_handle_closed follows PH__HTTP_LISTENER_HANDLES times, from the loop. */
 void ph__http_unlisten(ph__http_listener *l);
 

@@ -67,7 +67,7 @@ typedef struct ph_httpd_rejection {
 typedef void ph_httpd_header_fn(void *ctx, const char *name, const char *value);
 
 /* PH_ENOMEM, PH_EFILES, and the errors of listening. */
-int ph_httpd_new(ph_loop *l, const ph_httpd_config *cfg, ph_httpd **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_httpd_new(ph_loop *l, const ph_httpd_config *cfg, ph_httpd **out);
 void ph_httpd_free(ph_httpd *h); /* may outlive the loop */
 const ph_httpd_info *ph_httpd_get_info(const ph_httpd *h);
 

@@ -30,10 +30,10 @@ typedef struct ph_loop_hooks {
   uint64_t (*stepped)(void *ctx); /* when the interpreter last looked for work, ns: any thread */
 } ph_loop_hooks;
 
-int ph_loop_new(const ph_env *env, ph_loop **out) PH_MUST_CHECK; /* PH_ENOMEM, PH_EFILES */
+[[nodiscard]] int ph_loop_new(const ph_env *env, ph_loop **out); /* PH_ENOMEM, PH_EFILES */
 /* A loop in simulated time (core/world.h), over that transport: without thread, signal or
  * descriptor. ph_loop_poll makes one turn and never waits, whatever `until` says. */
-int ph_loop_new_simulated(const ph_env *env, ph_transport *t, ph_loop **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_loop_new_simulated(const ph_env *env, ph_transport *t, ph_loop **out);
 bool ph_loop_simulated(const ph_loop *l);
 /* Limits the TCP segments of later dials, node listeners and gateways, except on loopback.
  * A new loop has the limit 1220. */
@@ -42,7 +42,7 @@ void ph_loop_max_segment(ph_loop *l, int bytes);
 void ph_loop_hooks_set(ph_loop *l, const ph_loop_hooks *h);
 /* Starts the standby thread (all signals blocked in it) unless it is there. Without it the loop
  * only runs inside ph_loop_poll. */
-int ph_loop_standby(ph_loop *l) PH_MUST_CHECK;
+[[nodiscard]] int ph_loop_standby(ph_loop *l);
 bool ph_loop_has_standby(const ph_loop *l); /* true: it needs none, or has one */
 void ph_loop_standby_stop(ph_loop *l);      /* joins it, if there is one */
 /* Stops and joins the standby, closes everything, frees. After it no thread, file or socket is
@@ -59,7 +59,7 @@ void ph_loop_wake(ph_loop *l);
 /* For a program with a loop of its own (outer.c): a descriptor that can be read while this loop has
  * something to do. It is made when it is first asked for, and closed with the loop. PH_EFILES,
  * PH_ENOMEM, PH_ENOTSUP: it is simulated */
-int ph_loop_fd(ph_loop *l) PH_MUST_CHECK;
+[[nodiscard]] int ph_loop_fd(ph_loop *l);
 /* Any thread: the descriptor can be read until the next ph_loop_answer. */
 void ph_loop_call(ph_loop *l);
 void ph_loop_answer(ph_loop *l); /* the program has come; what there is to do is looked up later */
@@ -80,7 +80,7 @@ void ph_loop_unlock(ph_loop *l);
  * hooks.readable is called until it cannot, and a slice of Lua that lasts too long is interrupted.
  * It stays the caller's, who closes it after the loop. Once a loop. PH_EINVAL: it cannot be
  * watched. PH_ENOTSUP: the loop is simulated. */
-int ph_loop_watch(ph_loop *l, int fd) PH_MUST_CHECK;
+[[nodiscard]] int ph_loop_watch(ph_loop *l, int fd);
 
 /* The TCP transport on this loop (owned by the loop; one per loop), or the one that a simulated
  * loop was given; its calls need the mutex. `listen` on a host's name waits for the resolver,
@@ -92,7 +92,7 @@ ph_transport *ph_loop_tcp(ph_loop *l);
  * mutex, on whichever thread runs the loop then; the interpreter's poll ends. fn NULL: leave them
  * to the program. It gets back the actions that it had, and keeps those that it has set meanwhile.
  */
-int ph_loop_signals(ph_loop *l, void (*fn)(void *ctx, int signum), void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph_loop_signals(ph_loop *l, void (*fn)(void *ctx, int signum), void *ctx);
 /* For a program that never gives phub a turn. If is_ignored holds two seconds after a signal, the
  * program gets its signals back, and this one is raised again on the calling thread. In place of
  * the default action `exit_soon` handles it, and has another two seconds to make is_ignored false.

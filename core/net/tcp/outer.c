@@ -84,7 +84,7 @@ static void set_alarm(ph__outer *o, uint64_t at) {
     t.it_value.tv_sec = (time_t)(at / SECOND);
     t.it_value.tv_nsec = (long)(at % SECOND) + (at == 0);
   }
-  (void)!timerfd_settime(o->alarm, TFD_TIMER_ABSTIME, &t, NULL); /* it cannot be read any more */
+  (void)timerfd_settime(o->alarm, TFD_TIMER_ABSTIME, &t, NULL); /* it cannot be read any more */
   o->alarm_at = at;
 }
 

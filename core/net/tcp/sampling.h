@@ -11,7 +11,7 @@
 typedef void (*ph_sample_fn)(void *ctx, int count);
 
 /* interval: ns, below a second. Returns 0, or an errno. A loop has one sampler at a time. */
-int ph_sampling_start(ph_loop *l, long interval, ph_sample_fn sample, void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph_sampling_start(ph_loop *l, long interval, ph_sample_fn sample, void *ctx);
 void ph_sampling_stop(ph_loop *l);
 
 #endif

@@ -150,7 +150,7 @@ void ph__signals_close(ph_loop *l); /* gives them back, closes the handles */
 
 enum { PH__FILES_MOST = 16 };
 /* Can this process open n more files at the moment? 0, or why not. */
-int ph__files_left(int n) PH_MUST_CHECK;
+[[nodiscard]] int ph__files_left(int n);
 
 /* ---- standby.c ---- */
 
@@ -266,7 +266,7 @@ struct ph__tcp {
   uint8_t read_buf[64 * 1024];
 };
 
-int ph__tcp_new(ph_loop *l, ph__tcp **out) PH_MUST_CHECK;
+[[nodiscard]] int ph__tcp_new(ph_loop *l, ph__tcp **out);
 void ph__tcp_shut(ph__tcp *t); /* closes all; libuv's handles end in the loop's next turns */
 void ph__tcp_free(ph__tcp *t);
 bool ph__tcp_flushing(const ph__tcp *t); /* a closed connection still has bytes to send */
@@ -274,11 +274,11 @@ bool ph__tcp_flushing(const ph__tcp *t); /* a closed connection still has bytes 
 ph_conn *ph__conn_new(ph__tcp *t, ph__conn_state state, void *user);
 void ph__conn_free(ph_conn *c); /* closes; calls nothing */
 /* puts fd under uv_poll for c; the fd is closed on failure */
-int ph__conn_attach(ph_conn *c, int fd, int events) PH_MUST_CHECK;
+[[nodiscard]] int ph__conn_attach(ph_conn *c, int fd, int events);
 void ph__conn_detach(ph_conn *c); /* closes its socket */
 void ph__conn_poll(ph_conn *c, int events);
 void ph__conn_park(ph_conn *c, uint64_t due);
-int ph__tcp_listener(ph__tcp *t, const char *address, bool reuses_port, int *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__tcp_listener(ph__tcp *t, const char *address, bool reuses_port, int *out);
 int ph__tcp_socket(int family); /* never 0, 1 or 2; negative: see errno */
 void ph__tcp_limit(ph__tcp *t); /* logs, once, that the limit of open files is reached */
 
@@ -287,7 +287,7 @@ void ph__tcp_limit(ph__tcp *t); /* logs, once, that the limit of open files is r
 enum { PH__OWNER_DIAG = 1, PH__OWNER_PROC = 2 }; /* sources of the answer, tried in this order */
 /* The user who owns the socket at the other end. PH_EUNREACHABLE: the peer is not on loopback;
  * PH_ENOTFOUND: no process holds that socket, or the kernel does not say; PH_EFILES */
-int ph__peer_owner(int fd, unsigned sources, uid_t *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__peer_owner(int fd, unsigned sources, uid_t *out);
 bool ph__peer_is_loopback(int fd);
 
 /* ---- resend.c ---- */
@@ -316,8 +316,8 @@ void ph__dial_resolved(ph_conn *c, struct addrinfo *list, int err);
 /* ---- resolve.c ---- */
 
 /* asks for the addresses of host and port on a thread of its own; answers ph__dial_resolved(c) */
-int ph__resolve(ph__tcp *t, ph_conn *c, const char *host, const char *port,
-                ph__job **out) PH_MUST_CHECK;
+[[nodiscard]] int ph__resolve(ph__tcp *t, ph_conn *c, const char *host, const char *port,
+                              ph__job **out);
 void ph__resolve_forget(ph__job *j);  /* no answer is wanted any more */
 void ph__resolve_collect(ph__tcp *t); /* gives out the answers that have come */
 void ph__resolve_shut(ph__tcp *t);

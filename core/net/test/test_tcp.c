@@ -351,7 +351,7 @@ static void a_dial_nobody_answers_times_out(void **state) {
   assert_int_equal(getsockname(fd, (struct sockaddr *)&sa, &n), 0);
   for (int i = 0; i < 4; i++) { /* the kernel drops what comes to a full queue */
     fill[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    (void)!connect(fill[i], (struct sockaddr *)&sa, n);
+    (void)connect(fill[i], (struct sockaddr *)&sa, n);
   }
   char target[64];
   snprintf(target, sizeof target, "127.0.0.1:%d", ntohs(sa.sin_port));

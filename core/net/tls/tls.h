@@ -36,8 +36,8 @@ enum { PH_TLS_WHY = 512 };
 
 /* `inner` serves this transport alone from now on. PH_ECONFIG: a file cannot be used, and `why`
  * says which and for what reason; PH_ENOMEM. */
-int ph_tls_new(const ph_env *env, ph_transport *inner, const ph_tls_config *cfg,
-               char why[PH_TLS_WHY], ph_transport **out) PH_MUST_CHECK;
+[[nodiscard]] int ph_tls_new(const ph_env *env, ph_transport *inner, const ph_tls_config *cfg,
+                             char why[PH_TLS_WHY], ph_transport **out);
 /* Once its user has closed all connections and stopped listening. NULL is allowed. */
 void ph_tls_free(ph_transport *t);
 

@@ -101,7 +101,7 @@ static inline void kid_answer(kid *k, ph_sup *s, uint64_t token) {
   ph_pid pid = p->pid;
   if (k->gone) {
     k->gone = false;
-    (void)!ph_link_procs(p, w->pid);
+    (void)ph_link_procs(p, w->pid);
     ph_bytes *why = ph_reason_str(w->sys, "early", 5);
     ph_exit(p, why ? why : ph_reason_get(w->sys, PH_REASON_NOMEM));
     ph_bytes_unref(w->sys->env, why);

@@ -318,7 +318,7 @@ static void may_run(world *w) {
 static void may_crash(world *w, char name, const char *reason) {
   kid *k = kid_of(w, name);
   ph_bytes *b = k->p ? ph_reason_str(w->sys, reason, strlen(reason)) : NULL;
-  if (b) (void)!ph_signal(w->sys, 0, k->p->pid, b, true);
+  if (b) (void)ph_signal(w->sys, 0, k->p->pid, b, true);
   ph_bytes_unref(w->sys->env, b);
 }
 
@@ -330,7 +330,7 @@ static void play(scene *x) {
   if (ph_sup_new(w->sys, &cfg, &host, w->parent.pid, &w->sup)) return;
   x->made = true;
   w->pid = ph_sup_proc(w->sup)->pid;
-  (void)!ph_link_procs(ph_sup_proc(w->sup), w->parent.pid);
+  (void)ph_link_procs(ph_sup_proc(w->sup), w->parent.pid);
   may_add(w, 'a', PH_RESTART_PERMANENT);
   may_add(w, 'b', PH_RESTART_TRANSIENT);
   x->has_init = try_ask(w, &x->init, PH_SUP_INIT, NULL, NULL) == 0;

@@ -31,7 +31,7 @@ typedef struct lph_key_index { /* The bytes are borrowed. */
   uint64_t checksum; /* as stored */
 } lph_key_index;
 
-int lph_index_parse(ph_key name, ph_key value, lph_key_index *out) PH_MUST_CHECK; /* PH_EDAMAGED */
+[[nodiscard]] int lph_index_parse(ph_key name, ph_key value, lph_key_index *out); /* PH_EDAMAGED */
 bool lph_index_is_intact(const lph_key_index *x);
 size_t lph_index_count_segments(const lph_key_index *x);
 size_t lph_index_count_keys(const lph_key_index *x);
@@ -54,7 +54,7 @@ lph_key_index lph_draft_view(const lph_index_draft *d);
 void lph_draft_add_segment(lph_index_draft *d, lph_listed_segment s);
 void lph_draft_add_pair(lph_index_draft *d, lph_key_pair pair); /* in their order */
 /* Takes in an index with the same salt, and its number. PH_ENOMEM */
-int lph_draft_merge(lph_index_draft *d, const lph_key_index *older) PH_MUST_CHECK;
+[[nodiscard]] int lph_draft_merge(lph_index_draft *d, const lph_key_index *older);
 /* Appends the packed key of its record, and then the value: nil if it has no segment. */
 void lph_draft_pack(const lph_index_draft *d, ph_buf *changes);
 void lph_index_remove(uint64_t number, ph_buf *changes);

@@ -12,9 +12,9 @@ typedef struct lph_key_summary {
 
 lph_key_summary lph_key_summarise(ph_key value);
 
-int lph_key_digest(ph_key key, uint8_t out[LPH_KEY_DIGEST]) PH_MUST_CHECK; /* PH_ECRYPTO */
+[[nodiscard]] int lph_key_digest(ph_key key, uint8_t out[LPH_KEY_DIGEST]); /* PH_ECRYPTO */
 /* The same from the name of the key's record, which has the digest after an erasure. */
-int lph_key_digest_of_record(ph_key name, uint8_t out[LPH_KEY_DIGEST]) PH_MUST_CHECK;
+[[nodiscard]] int lph_key_digest_of_record(ph_key name, uint8_t out[LPH_KEY_DIGEST]);
 
 /* A segment's body is a binary with entries: the digest of a key, and the value of its record. */
 typedef struct lph_key_entry {
@@ -22,8 +22,8 @@ typedef struct lph_key_entry {
   ph_key value;
 } lph_key_entry;
 
-int lph_segment_entries(ph_key body, ph_key *entries) PH_MUST_CHECK;   /* PH_EDAMAGED */
-int lph_take_entry(ph_key *entries, lph_key_entry *out) PH_MUST_CHECK; /* 1; 0: the end; or that */
+[[nodiscard]] int lph_segment_entries(ph_key body, ph_key *entries);   /* PH_EDAMAGED */
+[[nodiscard]] int lph_take_entry(ph_key *entries, lph_key_entry *out); /* 1; 0: the end; or that */
 /* Appends the record of a segment with these entries, and returns its name. */
 ph_segment_name lph_segment_pack(uint64_t number, const ph_buf *entries, ph_buf *changes);
 void lph_segment_remove(ph_segment_name name, ph_buf *changes);

@@ -10,7 +10,7 @@
 #include "storage/keys/key_record.h"
 
 /* 1: *out is the next index. 0: there is no other. */
-int lph_next_index(const ph_child *c, ph_index_iter *it, lph_key_index *out) PH_MUST_CHECK;
+[[nodiscard]] int lph_next_index(const ph_child *c, ph_index_iter *it, lph_key_index *out);
 
 /* A key weighs 1, and 1 more for each LPH_WEIGHT_BYTES of its record. */
 enum { LPH_WEIGHT_BYTES = 256 };
@@ -25,7 +25,7 @@ typedef struct lph_seal {
 
 /* Replaces answered keys by segments, and removes expired ones. Of very many, it takes only some.
  */
-int lph_keys_seal(const ph_child *c, lph_seal *seal, ph_buf *changes) PH_MUST_CHECK;
+[[nodiscard]] int lph_keys_seal(const ph_child *c, lph_seal *seal, ph_buf *changes);
 
 typedef struct lph_expiry {
   uint64_t now;
@@ -35,7 +35,7 @@ typedef struct lph_expiry {
 } lph_expiry;
 
 /* Removes segments of one index whose keys have expired. */
-int lph_segments_expire(const ph_child *c, lph_expiry *expiry, ph_buf *changes) PH_MUST_CHECK;
+[[nodiscard]] int lph_segments_expire(const ph_child *c, lph_expiry *expiry, ph_buf *changes);
 
 typedef struct lph_segment_body {
   ph_segment_name name;
@@ -43,11 +43,11 @@ typedef struct lph_segment_body {
 } lph_segment_body;
 
 /* Adds a segment that no index has. PH_EDAMAGED: also for a lost body. */
-int lph_segment_index(const ph_child *c, const lph_segment_body *segment, size_t index_bytes,
-                      ph_buf *changes) PH_MUST_CHECK;
+[[nodiscard]] int lph_segment_index(const ph_child *c, const lph_segment_body *segment,
+                                    size_t index_bytes, ph_buf *changes);
 
 /* Writes these segments of one index again, with only the digest and the expiry of each key. */
-int lph_segments_erase_replies(const ph_child *c, const lph_segment_body *bodies, size_t count,
-                               ph_buf *changes) PH_MUST_CHECK;
+[[nodiscard]] int lph_segments_erase_replies(const ph_child *c, const lph_segment_body *bodies,
+                                             size_t count, ph_buf *changes);
 
 #endif

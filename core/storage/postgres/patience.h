@@ -34,7 +34,7 @@ typedef struct lph_patience { /* Times count slices, so a paused process does no
 lph_patience lph_patience_begin(lph_pg *pg, size_t bytes);
 /* Sends the request, and waits until PQgetResult would not block. PH_EREFUSED: the statement has
  * run for too long. After any error, `conn` is another connection or none. */
-int lph_patience_await(lph_patience *w) PH_MUST_CHECK;
+[[nodiscard]] int lph_patience_await(lph_patience *w);
 void lph_patience_end(lph_patience *w);
 
 #endif

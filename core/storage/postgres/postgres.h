@@ -46,21 +46,21 @@ typedef struct lph_pg {
 } lph_pg;
 
 /* PH_ECONFIG: libpq refuses the string. PH_ENOMEM. lph_pg_deinit follows in any case. */
-int lph_pg_init(lph_pg *pg, const char *target) PH_MUST_CHECK;
+[[nodiscard]] int lph_pg_init(lph_pg *pg, const char *target);
 void lph_pg_deinit(lph_pg *pg);
 
 /* The rest fails with PH_ESTORAGE, PH_EDISKFULL or PH_ENOMEM, and may then need a new connection.
  */
-int lph_pg_connect(lph_pg *pg) PH_MUST_CHECK; /* unless it is connected */
-int lph_pg_set_up(lph_pg *pg) PH_MUST_CHECK;  /* creates the schema. Also PH_ESTORAGENEWER */
+[[nodiscard]] int lph_pg_connect(lph_pg *pg); /* unless it is connected */
+[[nodiscard]] int lph_pg_set_up(lph_pg *pg);  /* creates the schema. Also PH_ESTORAGENEWER */
 /* Sets `identity`. PH_ESTORAGEUSED: the hub is marked. */
-int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new) PH_MUST_CHECK;
+[[nodiscard]] int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new);
 /* The mark of an unfinished restore. PH_ESTORAGEUSED: the database has the hub already. */
-int lph_pg_mark(lph_pg *pg, ph_key hub, bool *is_new) PH_MUST_CHECK;
-int lph_pg_unmark(lph_pg *pg, ph_key hub) PH_MUST_CHECK;
+[[nodiscard]] int lph_pg_mark(lph_pg *pg, ph_key hub, bool *is_new);
+[[nodiscard]] int lph_pg_unmark(lph_pg *pg, ph_key hub);
 /* Also PH_EREFUSED: see ph_hub_database_replied. Updates `place`. */
-int lph_pg_execute(lph_pg *pg, ph_key request, ph_buf *reply) PH_MUST_CHECK;
-int lph_pg_command(lph_pg *pg, const char *sql) PH_MUST_CHECK; /* a constant, such as "begin" */
+[[nodiscard]] int lph_pg_execute(lph_pg *pg, ph_key request, ph_buf *reply);
+[[nodiscard]] int lph_pg_command(lph_pg *pg, const char *sql); /* a constant, such as "begin" */
 
 typedef struct lph_pg_statement {
   const char *sql;
@@ -73,7 +73,7 @@ enum { LPH_PG_ROW = 16 }; /* the most columns that a query may return */
 typedef void lph_pg_row_fn(void *ctx, size_t statement, const ph_key *columns, int count);
 /* Sends the statements at once, as one transaction whose text is UTF-8. A single statement runs
  * outside a transaction block. `row` may be NULL. */
-int lph_pg_query(lph_pg *pg, const lph_pg_statement *list, size_t n, lph_pg_row_fn *row,
-                 void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int lph_pg_query(lph_pg *pg, const lph_pg_statement *list, size_t n,
+                               lph_pg_row_fn *row, void *ctx);
 
 #endif

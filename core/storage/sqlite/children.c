@@ -176,7 +176,7 @@ static change *change_of(const update *u, ph_key name) { /* NULL: the record sta
 
 void lph_children_change(lph_children *c, ph_key id, lph_entry entry, ph_key large_key) {
   change x = {.id = id, .entry = entry, .large_key = large_key};
-  (void)!ph_buf_append(&c->changes, &x, sizeof x); /* lph_children_write checks `oom` */
+  (void)ph_buf_append(&c->changes, &x, sizeof x); /* lph_children_write checks `oom` */
 }
 
 /* ---- Writing rows */

@@ -48,10 +48,10 @@ typedef struct lph_children {
 
 void lph_children_init(lph_children *c, const ph_env *env);
 void lph_children_deinit(lph_children *c);
-int lph_children_create(struct lph_db *db) PH_MUST_CHECK;  /* the tables */
-int lph_children_prepare(struct lph_db *db) PH_MUST_CHECK; /* the statements that are NULL */
+[[nodiscard]] int lph_children_create(struct lph_db *db);  /* the tables */
+[[nodiscard]] int lph_children_prepare(struct lph_db *db); /* the statements that are NULL */
 /* As ph_store.read. The checksums of the heads go into lph_db.read. */
-int lph_children_read(struct lph_db *db, const ph_store *store, ph_key *value) PH_MUST_CHECK;
+[[nodiscard]] int lph_children_read(struct lph_db *db, const ph_store *store, ph_key *value);
 
 /* ---- In a transaction */
 
@@ -59,10 +59,10 @@ int lph_children_read(struct lph_db *db, const ph_store *store, ph_key *value) P
  * large_key.p not NULL: unless the head has the old value, that key leaves the table `records`. */
 void lph_children_change(lph_children *c, ph_key id, lph_entry change, ph_key large_key);
 /* Applies the queued changes, and updates the XOR of all checksums. */
-int lph_children_write(struct lph_db *db, uint64_t *sum) PH_MUST_CHECK;
+[[nodiscard]] int lph_children_write(struct lph_db *db, uint64_t *sum);
 /* Continues an erasure, and takes the bytes that it has read off *room. 1: it is complete. */
-int lph_children_erase(struct lph_db *db, ph_key erasure, int64_t *room,
-                       uint64_t *sum) PH_MUST_CHECK;
+[[nodiscard]] int lph_children_erase(struct lph_db *db, ph_key erasure, int64_t *room,
+                                     uint64_t *sum);
 void lph_children_rolled_back(lph_children *c); /* or the files were replaced */
 
 #endif

@@ -83,30 +83,30 @@ typedef struct lph_db {
  * simulated nodes. PH_ESTORAGEUSED, PH_ESTORAGENEWER, PH_EDAMAGED, PH_EDISKFULL, PH_ESTORAGE,
  * PH_ENOMEM; it is to be closed then, too.
  */
-int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs);
 /* The same for damaged files, which are first replaced by what is readable: see rebuild.h. */
-int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs,
-                         lph_repair_options options) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs,
+                                       lph_repair_options options);
 void lph_db_close(lph_db *db);
 /* as those of ph_store; all is read before the first write */
-int lph_db_read(lph_db *db, const ph_store *store, ph_key *value) PH_MUST_CHECK;
-int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew,
-                 unsigned format) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_read(lph_db *db, const ph_store *store, ph_key *value);
+[[nodiscard]] int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew,
+                               unsigned format);
 /* Once all is read, between writes: frees caches, salvages the database if the lookup has met
  * a damaged page, and does a step of the conversion to format 3 or of a scrub.
  * 1: there is more to do. After an error nothing has changed, and the database can be used. */
-int lph_db_maintain(lph_db *db) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_maintain(lph_db *db);
 /* Once all is read, between writes: empties the log, after which no file has a deleted or replaced
  * record. False: a reader still needs the log, or the files are in doubt. */
 bool lph_db_purge(lph_db *db);
 /* Once all is read: writes the files again if they were removed, and counts that in `rewrites`.
  * PH_ESTORAGE if they were moved or replaced. Each write ends with this check. */
-int lph_db_check_files(lph_db *db) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_check_files(lph_db *db);
 
 /* ---- For children.c */
 
 /* Deletes from the table `records`, and updates the XOR of all checksums. */
-int lph_db_delete_record(lph_db *db, ph_key key, uint64_t *sum) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_delete_record(lph_db *db, ph_key key, uint64_t *sum);
 
 /* ---- For rebuild.c */
 
@@ -116,8 +116,8 @@ void lph_db_request_scrub(lph_db *db);
 /* Takes the first change off those of a write. False: there is none. */
 bool lph_next_change(ph_key *changes, ph_key *key, ph_key *value);
 /* One transaction, after which the database has that format and count of writes. */
-int lph_db_apply(lph_db *db, ph_key changes, unsigned format, uint64_t writes) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_apply(lph_db *db, ph_key changes, unsigned format, uint64_t writes);
 /* Connects to LPH_REPLACEMENT instead. Can be repeated after a failure. */
-int lph_db_install(lph_db *db, bool keeps_old_files) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_install(lph_db *db, bool keeps_old_files);
 
 #endif

@@ -26,7 +26,7 @@ lph_part_map *lph_locator_add(lph_locator *l, uint64_t child);  /* NULL: no memo
 void lph_locator_drop(lph_locator *l, lph_part_map *map);
 
 /* Adds the records of a part. After PH_ENOMEM the map is incomplete, and must be dropped. */
-int lph_part_map_add(lph_part_map *map, uint64_t part, ph_key bundle) PH_MUST_CHECK;
+[[nodiscard]] int lph_part_map_add(lph_part_map *map, uint64_t part, ph_key bundle);
 uint64_t lph_part_map_find(const lph_part_map *map, ph_key name); /* 0: no part has the record */
 void lph_part_map_remove(lph_part_map *map, ph_key name);
 

@@ -30,24 +30,24 @@ typedef struct lph_lookup {
 void lph_lookup_init(lph_lookup *l, const ph_env *env);
 void lph_lookup_deinit(lph_lookup *l);
 /* As ph_store.get, except for keyed records: also PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM. */
-int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) PH_MUST_CHECK;
+[[nodiscard]] int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value);
 typedef int lph_value_fn(void *ctx, ph_key value);
 /* As ph_store.get_keyed, with the same errors. */
-int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each,
-                     void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each,
+                                   void *ctx);
 
 /* As ph_store.get_keyed_slice. */
-int lph_lookup_keyed_slice(lph_lookup *l, uint64_t seed, ph_key id, uint64_t *cursor, size_t bytes,
-                           lph_value_fn *each, void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int lph_lookup_keyed_slice(lph_lookup *l, uint64_t seed, ph_key id, uint64_t *cursor,
+                                         size_t bytes, lph_value_fn *each, void *ctx);
 
 /* As lph_lookup_keyed, with the names of the records. Intact parts are passed on even if others are
  * damaged. */
 typedef int lph_entry_fn(void *ctx, lph_entry entry);
-int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each,
-                       void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each,
+                                     void *ctx);
 
 /* The intact segments whose keys begin with these bytes. An entry's name is the whole key. */
-int lph_lookup_segments(lph_lookup *l, ph_key prefix, lph_entry_fn *each, void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int lph_lookup_segments(lph_lookup *l, ph_key prefix, lph_entry_fn *each, void *ctx);
 
 typedef struct lph_totals {
   ph_key hub;
@@ -56,11 +56,11 @@ typedef struct lph_totals {
 
 /* Checks the header, the schema, the table `storage`, and the records that belong to no child. No
  * other thread may use the lookup. */
-int lph_lookup_check(lph_lookup *l, const lph_totals *expected) PH_MUST_CHECK;
+[[nodiscard]] int lph_lookup_check(lph_lookup *l, const lph_totals *expected);
 
 /* For the thread that writes. */
-int lph_lookup_connect(lph_lookup *l,
-                       const char *folder) PH_MUST_CHECK; /* PH_ESTORAGE, PH_ENOMEM */
+[[nodiscard]] int lph_lookup_connect(lph_lookup *l,
+                                     const char *folder); /* PH_ESTORAGE, PH_ENOMEM */
 void lph_lookup_disconnect(lph_lookup *l);
 /* Between these two, no other thread looks up or replaces the files. */
 void lph_lookup_pause(lph_lookup *l);

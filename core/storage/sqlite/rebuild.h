@@ -13,10 +13,10 @@
  * they are, so whatever is missing can still be detected. The next write has to be a rewrite.
  * PH_EDAMAGED: the database is being opened, and has no intact record.
  * PH_EIO: nothing has changed, because of a read error: see lph_db.may_skip_read_errors. */
-int lph_db_salvage(lph_db *db) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_salvage(lph_db *db);
 /* A write with `anew`: see ph_store.write. */
-int lph_db_rewrite(lph_db *db, ph_key changes, unsigned format, uint64_t writes) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_rewrite(lph_db *db, ph_key changes, unsigned format, uint64_t writes);
 /* See ph_store.verifies. */
-int lph_db_verify(lph_db *db) PH_MUST_CHECK;
+[[nodiscard]] int lph_db_verify(lph_db *db);
 
 #endif

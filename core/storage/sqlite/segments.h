@@ -11,15 +11,15 @@ typedef struct lph_segments {
   sqlite3_stmt *insert, *erase, *first;
 } lph_segments;
 
-int lph_segments_create(struct lph_db *db) PH_MUST_CHECK;  /* the table */
-int lph_segments_prepare(struct lph_db *db) PH_MUST_CHECK; /* the statements that are NULL */
-int lph_segments_check(struct lph_db *db) PH_MUST_CHECK;   /* the checksum of every row */
+[[nodiscard]] int lph_segments_create(struct lph_db *db);  /* the table */
+[[nodiscard]] int lph_segments_prepare(struct lph_db *db); /* the statements that are NULL */
+[[nodiscard]] int lph_segments_check(struct lph_db *db);   /* the checksum of every row */
 
 /* ---- In a transaction */
 
-int lph_segments_write(struct lph_db *db, ph_key key,
-                       ph_key value) PH_MUST_CHECK; /* p NULL: none */
+[[nodiscard]] int lph_segments_write(struct lph_db *db, ph_key key,
+                                     ph_key value); /* p NULL: none */
 /* Continues an erasure, and takes the bytes that it has deleted off *room. 1: none is left. */
-int lph_segments_erase(struct lph_db *db, ph_key erasure, int64_t *room) PH_MUST_CHECK;
+[[nodiscard]] int lph_segments_erase(struct lph_db *db, ph_key erasure, int64_t *room);
 
 #endif

@@ -373,7 +373,7 @@ static void a_scrub_outlasts_an_unreadable_page_and_a_failed_write(void **state)
   failing_disk.xWrite = refuse_first_write;
   file->pMethods = &failing_disk;
   lph_db_request_scrub(&db);
-  for (int step = 0; step < 100; step++) (void)!lph_db_maintain(&db);
+  for (int step = 0; step < 100; step++) (void)lph_db_maintain(&db);
   file->pMethods = working_disk;
   assert_int_equal(refused_writes, 1);
   assert_false(has_secret());
@@ -403,7 +403,7 @@ static void a_scrub_notes_its_errors_and_is_repeated_on_request(void **state) {
   failing_disk.xWrite = refuse_first_write;
   refused_writes = 0;
   lph_db_request_scrub(&db);
-  for (int step = 0; step < 100; step++) (void)!lph_db_maintain(&db);
+  for (int step = 0; step < 100; step++) (void)lph_db_maintain(&db);
   file->pMethods = working_disk;
   assert_int_equal(db.scrub_error, SQLITE_IOERR_WRITE);
   assert_false(has_secret());

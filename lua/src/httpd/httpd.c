@@ -33,7 +33,7 @@ enum { HEADERS = 8, REPEATED }; /* on the stack of httpd_read */
 /* Lua may raise an error, so it is not called from inside the library. */
 static void collect_header(void *buf, const char *name, const char *value) {
   const char *pair[] = {name, value};
-  (void)!ph_buf_append(buf, pair, sizeof pair);
+  (void)ph_buf_append(buf, pair, sizeof pair);
 }
 
 static void push_lower(lua_State *L, const char *text) {

@@ -22,7 +22,7 @@ static void put_off(void *ctx, uint64_t at) {
     t.it_value.tv_sec = (time_t)(at / SECOND);
     t.it_value.tv_nsec = (long)(at % SECOND) + (at == 0); /* all zero is never */
   }
-  (void)!timerfd_settime((int)(intptr_t)ctx, TFD_TIMER_ABSTIME, &t, NULL);
+  (void)timerfd_settime((int)(intptr_t)ctx, TFD_TIMER_ABSTIME, &t, NULL);
 }
 
 static int hub_timer(lph_hub *hub) {

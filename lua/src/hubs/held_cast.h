@@ -7,7 +7,7 @@
 
 /* As ph_hub_cast with `surely`. *start: how to start the child if this node does not know it, or
  * NULL. On success it is taken over with m; otherwise it is freed. */
-int lph_hold_cast(lph_ctx *ctx, ph_hub *h, ph_key id, ph_pid pid, ph_msg *m,
-                  ph_op **start) PH_MUST_CHECK;
+[[nodiscard]] int lph_hold_cast(lph_ctx *ctx, ph_hub *h, ph_key id, ph_pid pid, ph_msg *m,
+                                ph_op **start);
 
 #endif

@@ -50,7 +50,7 @@ void lph_page_open(lua_State *L) {
 
 static void append(page *p, const noted *one, const void *id) {
   if (ph_buf_append(&p->rows, one, sizeof *one) >= 0)
-    (void)!ph_buf_append(&p->rows, id, one->id_len);
+    (void)ph_buf_append(&p->rows, id, one->id_len);
 }
 
 static void note(page *p, const ph_looked *c, const ph_nodeent *node, ph_pid pid) {

@@ -17,7 +17,7 @@ lph_row_key lph_check_row_key(lua_State *L, int arg);
 /* The packed summary of the rows, in a state that is followed by its records. Empty: no rows. */
 ph_key lph_rows_summary(ph_key saved);
 /* Sets the fields `summary` and `rows` of the table on the top, from such a state [-0, +0]. */
-int lph_rows_unpack(lua_State *L, ph_key saved) PH_MUST_CHECK;
+[[nodiscard]] int lph_rows_unpack(lua_State *L, ph_key saved);
 
 void lph_open_rows(lph_ctx *ctx, lua_State *L);
 

@@ -34,8 +34,8 @@ typedef struct lph_watch {
 } lph_watch;
 /* Arms t, whose wait has begun, until EPOLLIN or EPOLLOUT holds: 0, or an error. Whoever waits has
  * tried in vain first. */
-int lph_watch_wait(lph_ctx *ctx, lph_task *t, lph_watch *w, uint32_t event,
-                   uint64_t due) PH_MUST_CHECK;
+[[nodiscard]] int lph_watch_wait(lph_ctx *ctx, lph_task *t, lph_watch *w, uint32_t event,
+                                 uint64_t due);
 /* Acts as if EPOLLIN had come, which must have been asked for. */
 void lph_watch_wake_readers(lph_ctx *ctx, const lph_watch *w);
 void lph_watch_end(lph_ctx *ctx, lph_watch *w); /* before it is closed, or freed */

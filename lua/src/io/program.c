@@ -268,14 +268,14 @@ static int program_getfd(lua_State *L) {
 }
 
 static int program_stop(lua_State *L) {
-  (void)!send(check(L)->fd, "T", 1, MSG_NOSIGNAL);
+  (void)send(check(L)->fd, "T", 1, MSG_NOSIGNAL);
   return 0;
 }
 
 /* signal(name): to the program alone */
 static int program_signal(lua_State *L) {
   char word[] = {'S', (char)signal_number(luaL_checkstring(L, 2))};
-  (void)!send(check(L)->fd, word, sizeof word, MSG_NOSIGNAL);
+  (void)send(check(L)->fd, word, sizeof word, MSG_NOSIGNAL);
   return 0;
 }
 

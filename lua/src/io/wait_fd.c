@@ -125,7 +125,7 @@ static void on_look(ph_timer *t) {
     fds->waits = false;
   }
   /* it has just fired, so there is room for it */
-  if (more) (void)!ph_timer_start(&fds->ctx->sys->timers, t, lph_due(fds->ctx, LOOK_MS));
+  if (more) (void)ph_timer_start(&fds->ctx->sys->timers, t, lph_due(fds->ctx, LOOK_MS));
 }
 
 static void has_come(lph_watch *w, uint32_t events) {
@@ -415,11 +415,11 @@ static void watch_all(lua_State *L, int set, int before, int wanted) {
   for (lua_pushnil(L); lua_next(L, before); lua_pop(L, 2)) {
     int fd = (int)lua_tointeger(L, -2);
     lua_rawgeti(L, wanted, fd);
-    if (!lua_rawequal(L, -1, -2)) (void)!epoll_ctl(set, EPOLL_CTL_DEL, fd, NULL);
+    if (!lua_rawequal(L, -1, -2)) (void)epoll_ctl(set, EPOLL_CTL_DEL, fd, NULL);
   }
   for (lua_pushnil(L); lua_next(L, wanted); lua_pop(L, 1)) {
     struct epoll_event e = {.events = (uint32_t)lua_tointeger(L, -1)};
-    (void)!epoll_ctl(set, EPOLL_CTL_ADD, (int)lua_tointeger(L, -2), &e);
+    (void)epoll_ctl(set, EPOLL_CTL_ADD, (int)lua_tointeger(L, -2), &e);
   }
 }
 
@@ -488,7 +488,7 @@ static int core_ready_fds(lua_State *L) {
 static int core_disconnect_fd(lua_State *L) {
   static const struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
   /* If this fails, the next attempt reports the problem. */
-  (void)!connect((int)luaL_checkinteger(L, 1), &nowhere, sizeof nowhere);
+  (void)connect((int)luaL_checkinteger(L, 1), &nowhere, sizeof nowhere);
   return 0;
 }
 

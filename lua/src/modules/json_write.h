@@ -20,7 +20,7 @@ typedef struct lph_json_writing {
 
 /* Replaces the value on the top of the stack by its text. After PH_ENOTSERIAL or PH_ETOOLARGE,
  * other values are there instead. Raises for lack of memory. */
-int lph_json_write(lph_ctx *ctx, lua_State *L, lph_json_writing *writing) PH_MUST_CHECK;
+[[nodiscard]] int lph_json_write(lph_ctx *ctx, lua_State *L, lph_json_writing *writing);
 
 /* True if the table at `idx`, which is absolute, is written as an array. */
 bool lph_json_is_array(lph_ctx *ctx, lua_State *L, int idx);

@@ -250,7 +250,7 @@ static ph_restart restart_of(const char *name) {
 static uint64_t shutdown_of(lua_State *L, int idx) {
   uint64_t ms = PH_SHUTDOWN_BRUTAL;
   if (lua_type(L, idx) == LUA_TNUMBER) {
-    (void)!lph_to_ms(L, idx, &ms); /* Lua has checked it */
+    (void)lph_to_ms(L, idx, &ms); /* Lua has checked it */
     return ms;
   }
   return strcmp(lua_tostring(L, idx), "infinity") == 0 ? PH_SHUTDOWN_INFINITY : ms;

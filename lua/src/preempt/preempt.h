@@ -96,7 +96,7 @@ void lph_make_failure(lua_State *L); /* an error and its traceback become such a
 void lph_log_failure(lph_ctx *ctx, lua_State *L, int idx, int level, const char *process);
 
 /* userhook.c */
-int lph_hook_copy(lph_ctx *ctx, lua_State *from, lua_State *to) PH_MUST_CHECK; /* PH_ENOMEM */
+[[nodiscard]] int lph_hook_copy(lph_ctx *ctx, lua_State *from, lua_State *to); /* PH_ENOMEM */
 /* the count hook that phub's stands in for in co, or NULL */
 lph_userhook *lph_hook_counted(lph_ctx *ctx, lua_State *co);
 /* phub's hook takes the place of the one in co, which has a count; raises */

@@ -178,7 +178,7 @@ static int async_on_exit(lua_State *L) {
 }
 
 static void kill_worker(ph_sys *sys, ph_pid pid) { /* a local signal takes no memory */
-  (void)!ph_signal(sys, pid, pid, ph_reason_get(sys, PH_REASON_KILL), true);
+  (void)ph_signal(sys, pid, pid, ph_reason_get(sys, PH_REASON_KILL), true);
 }
 
 /* async_tie(worker, owner) -> false if one of them has ended. Raises for lack of memory. */

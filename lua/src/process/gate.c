@@ -110,7 +110,7 @@ static const char *name_class(const ph_msg *m) {
 static void note_held(lph_gate *gate, const ph_proc *p, const ph_msg *m) {
   bool is_first = !gate->held && !gate->has_held_timer;
   if (is_first)
-    (void)!ph_timer_start(&p->sys->timers, &gate->patience, ph_due(p->sys->env, MAX_DELAY_MS));
+    (void)ph_timer_start(&p->sys->timers, &gate->patience, ph_due(p->sys->env, MAX_DELAY_MS));
   gate->has_held_timer |= m->cls == PH_C_TIMER;
   if (gate->held || m->cls == PH_C_TIMER) return;
   gate->held = name_class(m);

@@ -48,7 +48,7 @@ void lph_gate_explain(lph_gate *gate, const char *outcome);
 /* The start is over. Its servers read all messages again, unless the hub holds them. */
 void lph_gate_end(lph_gate *gate);
 /* The current task has made a process. It is an insider if its maker is one. PH_ENOMEM */
-int lph_gate_add(lph_ctx *ctx, ph_proc *p) PH_MUST_CHECK;
+[[nodiscard]] int lph_gate_add(lph_ctx *ctx, ph_proc *p);
 /* The start function is about to wait. */
 void lph_gate_on_wait(lph_gate *gate);
 /* Moves the next message that a gated server may read to the front. False: there is none. */

@@ -14,7 +14,7 @@ bool lph_declines_state(lph_proc *lp, const ph_msg *m);
  * that cannot travel is refused, which is logged by the hub. */
 void lph_hand_over(lph_proc *lp, lua_State *L, int idx, ph_ref from);
 /* Puts or removes the keyed record with a durable server's subscriptions. */
-int lph_save_subscriptions(lph_proc *lp) PH_MUST_CHECK;
+[[nodiscard]] int lph_save_subscriptions(lph_proc *lp);
 /* A server ends. If it is durable, what is published to it is kept for its next instance. */
 void lph_keep_subscriptions(const lph_proc *lp);
 /* The state that came with m is in place. Takes the subscriptions over, and answers the hub. */

@@ -16,7 +16,7 @@ bool lph_has_held_effects(const lph_proc *lp) {
 }
 
 static void kill_process(ph_sys *sys, ph_pid pid) { /* of this node, which takes no memory */
-  (void)!ph_signal(sys, pid, pid, ph_reason_get(sys, PH_REASON_KILL), true);
+  (void)ph_signal(sys, pid, pid, ph_reason_get(sys, PH_REASON_KILL), true);
 }
 
 static void commit_done(ph_commit *commit, int err) {

@@ -38,11 +38,11 @@ static inline bool lph_must_hold(const lph_ctx *ctx) {
  * it in. NULL: no memory. */
 void *lph_hold(lph_ctx *ctx, size_t size, size_t payload, lph_effect_end *end);
 /* Holds a message as ph_send or ph_send_named would send it, with their errors. */
-int lph_hold_message(lph_ctx *ctx, const lph_dest *to, ph_msg *m) PH_MUST_CHECK;
-int lph_hold_publication(lph_ctx *ctx, const char *topic, size_t len,
-                         const ph_buf *message) PH_MUST_CHECK;
+[[nodiscard]] int lph_hold_message(lph_ctx *ctx, const lph_dest *to, ph_msg *m);
+[[nodiscard]] int lph_hold_publication(lph_ctx *ctx, const char *topic, size_t len,
+                                       const ph_buf *message);
 /* Keeps a process that lph_spawn has just made from running. */
-int lph_hold_process(lph_ctx *ctx, lph_proc *spawned) PH_MUST_CHECK;
+[[nodiscard]] int lph_hold_process(lph_ctx *ctx, lph_proc *spawned);
 /* As lph_wait. k finds the result in its task's `err`, and `due` in its `user`. */
 int lph_await_commit(lua_State *L, lph_ctx *ctx, uint64_t due, lua_KFunction k);
 

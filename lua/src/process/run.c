@@ -142,7 +142,7 @@ static void shut_down_run(lph_ctx *ctx) {
   ph_bytes *reason = ph_reason_get(ctx->sys, PH_REASON_SHUTDOWN);
   if (!ctx->leaves || !ctx->run_proc || !ctx->run_proc->p) return;
   ctx->run_proc->p->displaced = true;
-  (void)!ph_signal(ctx->sys, ctx->main_task.self, ctx->run_proc->p->pid, reason, true);
+  (void)ph_signal(ctx->sys, ctx->main_task.self, ctx->run_proc->p->pid, reason, true);
 }
 
 /* The end of the last hub or of the last function of node.before_stop does it, whichever is later,

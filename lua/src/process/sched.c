@@ -167,7 +167,7 @@ lph_proc *lph_spawn(lph_ctx *ctx, lua_State *L, int nargs) {
   lua_xmove(L, t->L, nargs + 1);
   t->nargs = nargs + 3;
   ph_ready(lp->p);
-  (void)!lph_gate_add(ctx, lp->p); /* without memory it counts as an outsider */
+  (void)lph_gate_add(ctx, lp->p); /* without memory it counts as an outsider */
   return lp;
 }
 
@@ -248,7 +248,7 @@ static void kill_now(ph_proc *p) {
     ph_exit(p, killed);
     return;
   }
-  for (ph_key name; ph_name_at(p, 0, &name);) (void)!ph_unregister(p->sys, name.p, name.n);
+  for (ph_key name; ph_name_at(p, 0, &name);) (void)ph_unregister(p->sys, name.p, name.n);
   if (!p->killed) p->killed = ph_bytes_ref(killed);
   ph_ready(p);
 }

@@ -8,7 +8,7 @@
 /* The code that runs now has made this process, or has set this timer for its own process. If it is
  * a callback of a durable server, that stays awake while the timer is pending, or the process lives
  * and is linked to it. PH_ENOMEM */
-int lph_note_begun(lph_ctx *ctx, uint64_t pid_or_timer) PH_MUST_CHECK;
+[[nodiscard]] int lph_note_begun(lph_ctx *ctx, uint64_t pid_or_timer);
 
 /* ph_hub_host.is_idle */
 bool lph_server_is_idle(void *ctx, ph_proc *p, uint64_t *wake_at);

@@ -37,8 +37,8 @@ typedef struct lph_batches {
 /* Makes a hub without turns that has the next batch. 1: done, at least once; 0: there is no more.
  * `store` must outlive the hub, and needs no functions but those that the caller makes the hub use.
  */
-int lph_backup_load(lph_ctx *ctx, lph_batches *from, ph_store *store, ph_hub **out) PH_MUST_CHECK;
+[[nodiscard]] int lph_backup_load(lph_ctx *ctx, lph_batches *from, ph_store *store, ph_hub **out);
 /* Executes a request of ph_hub_export. PH_ESTORAGEUSED: one of its children exists already. */
-int lph_pg_import(lph_pg *pg, ph_key request, ph_buf *reply) PH_MUST_CHECK;
+[[nodiscard]] int lph_pg_import(lph_pg *pg, ph_key request, ph_buf *reply);
 
 #endif

@@ -12,7 +12,7 @@ typedef struct lph_storage lph_storage;
 lph_storage *lph_storage_new(lph_ctx *ctx, bool always); /* NULL: no memory */
 /* Before the opening, for a hub that is to run: see ph_store.repairs and lph_db_open_salvaged. */
 void lph_storage_allow_repairs(lph_storage *s, lph_repair_options options);
-int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n) PH_MUST_CHECK;
+[[nodiscard]] int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n);
 ph_key lph_storage_hub(const lph_storage *s);      /* of one that was opened with the hub NULL */
 const char *lph_storage_why(const lph_storage *s); /* it could not be opened or read */
 const char *lph_storage_path(const lph_storage *s);

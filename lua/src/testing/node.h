@@ -31,7 +31,7 @@ typedef struct lph_sim_node {
 
 /* at, log, trace, seed: given. Starts it, with the package.path and cpath of L. 0, or an error and
  * n->why. */
-int lph_sim_begin(lph_sim_node *n, lua_State *L) PH_MUST_CHECK;
+[[nodiscard]] int lph_sim_begin(lph_sim_node *n, lua_State *L);
 /* Killed: no finalizer runs. */
 void lph_sim_kill(lph_sim_node *n);
 /* Calls that function of phub.testing.inside with the `count` values at the top of L, which stay

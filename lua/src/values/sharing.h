@@ -16,8 +16,8 @@ ph_key lph_sharing_key(void);
 
 /* Packs the state at idx with its version into `out`, and its record into `record`. Both are empty
  * at first, and `record` stays so if no table is shared. Errors as of lph_pack. */
-int lph_pack_state(lph_ctx *ctx, lua_State *L, int idx, uint32_t version, ph_buf *out,
-                   ph_buf *record, char *path, size_t path_size) PH_MUST_CHECK;
+[[nodiscard]] int lph_pack_state(lph_ctx *ctx, lua_State *L, int idx, uint32_t version, ph_buf *out,
+                                 ph_buf *record, char *path, size_t path_size);
 
 /* `saved` is a packed state followed by its records, and the value on the top was just unpacked
  * from it. Joins the copies of each shared table. Returns true if there is a record, even a void

@@ -24,11 +24,11 @@ enum { LPH_MAP32 = 0xdf, LPH_MAX_DECODED_PAIRS = UINT16_MAX };
 void lph_take_reason(lph_ctx *ctx, lua_State *L, ph_bytes *reason);
 /* As lph_pack. Each further place of a table appends two packed integers to `repeats`: how many
  * different tables come before that place, and the number of the table among those, from 0. */
-int lph_pack_with_repeats(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, ph_buf *repeats,
-                          char *path, size_t path_size) PH_MUST_CHECK;
+[[nodiscard]] int lph_pack_with_repeats(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out,
+                                        ph_buf *repeats, char *path, size_t path_size);
 /* Like lph_pack, with room for phub's own fields around a value of max_message bytes. */
-int lph_pack_envelope(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
-                      size_t path_size) PH_MUST_CHECK;
+[[nodiscard]] int lph_pack_envelope(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
+                                    size_t path_size);
 void lph_path_error(lph_ctx *ctx, int err, char *path, size_t path_size);
 /* the kind of the table at idx by its metatable: 0 none, -1 one that does not travel */
 int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx);

@@ -118,10 +118,10 @@ static void own_work(fz_input *in) {
     operate(in);
     break;
   case 4:
-    if (w.town.trapper) (void)!ph_monitor(w.town.trapper, theirs(in), &ref);
+    if (w.town.trapper) (void)ph_monitor(w.town.trapper, theirs(in), &ref);
     break;
   case 5:
-    if (w.town.trapper) (void)!ph_link_procs(w.town.trapper, theirs(in));
+    if (w.town.trapper) (void)ph_link_procs(w.town.trapper, theirs(in));
     break;
   case 6: {
     ph_msg *m = ph_msg_bytes(s, PH_C_INFO, "\x01", 1);

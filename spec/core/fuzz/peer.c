@@ -17,7 +17,7 @@ enum { LIMIT = 64 * 1024 * 1024, HEARD = 4096 };
 void fz_write(fz_conn *c, const void *p, size_t n) {
   if (!c->open || n == 0) return;
   c->peer->written += n;
-  (void)!c->peer->t->ops->write(c->peer->t, c->conn, p, n);
+  (void)c->peer->t->ops->write(c->peer->t, c->conn, p, n);
 }
 
 void fz_frame(fz_conn *c, int kind, const void *p, size_t n) {

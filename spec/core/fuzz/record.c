@@ -26,7 +26,7 @@ static int files;
 static void save(const char *kind, const void *p, size_t n) {
   char path[512];
   snprintf(path, sizeof path, "%s/%s", dir, kind);
-  (void)!mkdir(path, 0755);
+  (void)mkdir(path, 0755);
   snprintf(path, sizeof path, "%s/%s/%04d", dir, kind, files++);
   FILE *f = fopen(path, "wb");
   if (!f || fwrite(p, 1, n, f) != n || fclose(f)) {

@@ -274,7 +274,7 @@ static int restart(client *c, ph_key id, uint64_t due) {
   ph_pid pid;
   for (int i = 0; i < s->w->count; i++)
     if (s->w->live[i][c->request.id] && is_running(c->all, i) && sim_hub(s, i))
-      (void)!ph_hub_restart(sim_hub(s, i), id.p, id.n);
+      (void)ph_hub_restart(sim_hub(s, i), id.p, id.n);
   c->probe = (ph_route){.probes = true, .done = on_probed};
   return ph_hub_route(sim_hub(s, c->request.node), id.p, id.n, 0, due, &c->probe, &pid);
 }

@@ -78,7 +78,7 @@ void sim_forget_awaited(sim *s) {
     if (is_up(s, name)) continue;
     TELL(s, -1, "%s is forgotten", name);
     for (int k = 0; k < s->w->count; k++)
-      if (sim_member(s, k)) (void)!ph_node_forget(&s->w->n[k].node, name, strlen(name));
+      if (sim_member(s, k)) (void)ph_node_forget(&s->w->n[k].node, name, strlen(name));
   }
   s->w->touched = true;
 }

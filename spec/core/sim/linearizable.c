@@ -480,7 +480,7 @@ static void forget_retired(cluster *c, int i) {
       const char *leaver = c->w->n[k].name;
       if (!c->machines[k].retired || strcmp(name, leaver) != 0) continue;
       TELL(c->s, i, "forgets %s", leaver);
-      (void)!ph_node_forget(&n->node, leaver, strlen(leaver));
+      (void)ph_node_forget(&n->node, leaver, strlen(leaver));
       return;
     }
 }

@@ -279,7 +279,7 @@ static void repeat_drain(pairs_history *y, int node) {
   if (!h->life.is_drained || !ph_list_empty(&h->moves.drains)) return;
   ph_drain *d = &y->repeated_drains[node];
   d->done = ignore_drain;
-  (void)!ph_hub_drain(h, ph_due(h->env, DRAIN_MS), d); /* fails if all other nodes have left */
+  (void)ph_hub_drain(h, ph_due(h->env, DRAIN_MS), d); /* fails if all other nodes have left */
 }
 
 void pairs_poll_requests(pairs_history *y) {

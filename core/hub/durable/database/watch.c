@@ -205,7 +205,7 @@ static void send_session(ph_hub *h, const ph_member *to, uint64_t kind, int64_t 
   ph__head(h, &b, PH_H_SESSION, 2);
   ph_w_uint(&b, kind);
   ph_w_uint(&b, (uint64_t)session);
-  (void)!ph__send(h, to, &b); /* the loss is reported again */
+  (void)ph__send(h, to, &b); /* the loss is reported again */
 }
 
 void ph__session_report_loss(ph_hub *h) {

@@ -216,7 +216,7 @@ static bool has_full_batch(const ph_hub *h, const ph_feed *f) {
 }
 
 static void close_batch(ph_feed *f) {
-  if (ph__feed_is_standing(f) && ph_buf_size(&f->backlog)) (void)!ph__changes_coalesce(&f->backlog);
+  if (ph__feed_is_standing(f) && ph_buf_size(&f->backlog)) (void)ph__changes_coalesce(&f->backlog);
   f->batch = ph_buf_size(&f->backlog);
 }
 

@@ -53,7 +53,7 @@ bool ph__fits_one_message(const ph_hub *h, size_t size);
 bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x);
 /* As ph__copy_load, with the bodies of the segments. What can be sent from the storage stays there.
  */
-int ph__cargo_load(ph_hub *h, const ph_peer *to, ph_copy *c) PH_MUST_CHECK;
+[[nodiscard]] int ph__cargo_load(ph_hub *h, const ph_peer *to, ph_copy *c);
 /* As ph__register_row, which it is for small copies. Unless NULL, ph__cargo_end must follow. */
 ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x);
 void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c); /* after ph__cargo_load */
@@ -63,7 +63,7 @@ void ph__shipments_run(ph_hub *h);
 void ph__shipments_drop(ph_hub *h, const ph_peer *to);
 
 /* ---- delivery.c */
-int ph__r_cargo(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK; /* see ph__cargo_add */
+[[nodiscard]] int ph__r_cargo(ph_hub *h, ph_rows *in, ph_copy **out); /* see ph__cargo_add */
 bool ph__is_being_delivered(const ph_hub *h, ph_key id);
 bool ph__is_grant_arriving(const ph_hub *h, ph_peer *from, ph_key id); /* its pieces keep coming */
 void ph__deliveries_run(ph_hub *h, ph_register_test *awaits_grants);
@@ -82,7 +82,7 @@ bool ph__has_inventory(const ph_hub *h, const ph_peer *from, ph_key id);
 void ph__cargo_compare(ph_hub *h, ph_cargo *x);
 void ph__inventory_forget(ph_hub *h, const ph_peer *from, ph_key id);
 /* As ph__r_copy, for a copy that may be preceded by its delta. */
-int ph__r_copy_or_delta(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_copy_or_delta(ph_hub *h, ph_rows *in, ph_copy **out);
 uint64_t ph__inventories_run(ph_hub *h);
 void ph__inventories_end(ph_hub *h);
 

@@ -277,7 +277,7 @@ static void fail(ph_hub *h, shipment *s) {
 static void abandon_stream(ph_hub *h, shipment *s) {
   const ph_reg *reg = ph__register_find(h, (ph_key){s->id, s->id_len});
   ph_writer *w = reg && s->kind == PH_R_WRITE ? reg->writer : NULL;
-  if (reg && reg->copies) (void)!ph__copy_load_bulk(h, reg->copies);
+  if (reg && reg->copies) (void)ph__copy_load_bulk(h, reg->copies);
   if (w) h->durable.events->shipment_failed(h, w, s->counter);
   fail(h, s);
 }

@@ -62,14 +62,14 @@ bool ph__caches_admit(ph_hub *h,
                       uint64_t bytes); /* False: the disk lacks room for a standing one. */
 /* Applies the delta of a received copy, if it has one, to the cache. False: the copy is useless,
  * and the cache is dropped, so the next copy will be whole. */
-bool ph__cache_complete(ph_hub *h, const ph_reg *reg, const ph_copy *c) PH_MUST_CHECK;
+[[nodiscard]] bool ph__cache_complete(ph_hub *h, const ph_reg *reg, const ph_copy *c);
 /* As ph__copy_keep, for a received copy that was just completed. It ends the cache. */
 void ph__copy_accept(ph_hub *h, ph_reg *reg, ph_copy *c);
 
 /* These two drop a cache with PH_EDAMAGED. The first is like ph__stored_keyed_check. The second
  * returns PH_ENOTFOUND if the storage need not have that body. */
-int ph__cache_verify(ph_hub *h, ph_key id, uint64_t *seed, ph_buf *segments) PH_MUST_CHECK;
-int ph__cache_note_missing_body(ph_hub *h, ph_key id, uint64_t seed, ph_key key) PH_MUST_CHECK;
+[[nodiscard]] int ph__cache_verify(ph_hub *h, ph_key id, uint64_t *seed, ph_buf *segments);
+[[nodiscard]] int ph__cache_note_missing_body(ph_hub *h, ph_key id, uint64_t seed, ph_key key);
 
 /* In the storage, a cache is loose records whose mark has a further key and value. */
 enum { PH_CACHE_MARK_FIELDS = 2 };

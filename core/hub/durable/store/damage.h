@@ -45,7 +45,7 @@ typedef struct ph_bad_copies {
 /* Like ph_hub_damaged, for damage that writing all records again would not repair. */
 void ph__damage_note(ph_hub *h, const char *why);
 void ph__damage_repaired(ph_hub *h);                     /* all of it */
-int ph__r_damage(ph_hub *h, ph_reader *r) PH_MUST_CHECK; /* the stored `is_present` */
+[[nodiscard]] int ph__r_damage(ph_hub *h, ph_reader *r); /* the stored `is_present` */
 
 bool ph__may_lack_copies(const ph_hub *h); /* now or soon, because of damage */
 

@@ -8,8 +8,8 @@
 #include "hub/durable/store/store.h"
 
 /* Checks a message PH_H_STATE from the storage, and keeps it. PH_EMALFORMED, PH_ENOMEM */
-int ph__format_1_read(ph_hub *h, ph_key message) PH_MUST_CHECK;
-int ph__format_1_import(ph_hub *h) PH_MUST_CHECK; /* PH_ENOMEM: some states are left */
+[[nodiscard]] int ph__format_1_read(ph_hub *h, ph_key message);
+[[nodiscard]] int ph__format_1_import(ph_hub *h); /* PH_ENOMEM: some states are left */
 /* True if `c` descends from a state that includes every acknowledged write of `import`. */
 bool ph__format_1_continues(const ph_copy *c, const ph_copy *import);
 void ph__format_1_end(ph_hub *h);

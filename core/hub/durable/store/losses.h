@@ -38,6 +38,6 @@ void ph__losses_end(ph_hub *h);
 
 /* The last fields of a status and of the company's record. Reading merges them, if they exist. */
 void ph__w_losses(const ph_hub *h, ph_buf *b);
-int ph__r_losses(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_losses(ph_hub *h, ph_reader *r);
 
 #endif

@@ -10,16 +10,16 @@
 
 /* These need the copy's bulk in memory. PH_EDAMAGED: see ph__copy_segment_damaged. PH_ENOMEM, or
  * the storage's error. */
-int ph__segment_read(ph_hub *h, ph_copy *c, ph_key key, ph_bytes **body) PH_MUST_CHECK; /* owned */
+[[nodiscard]] int ph__segment_read(ph_hub *h, ph_copy *c, ph_key key, ph_bytes **body); /* owned */
 /* The bodies with a higher number than `after` are in memory until the row is next looked at. */
-int ph__segments_load(ph_hub *h, ph_copy *c, uint64_t after) PH_MUST_CHECK;
+[[nodiscard]] int ph__segments_load(ph_hub *h, ph_copy *c, uint64_t after);
 
 /* Replaces the damaged bodies by PH_LOST_SEGMENT. False: there was none. */
 bool ph__segments_give_up(ph_hub *h, ph_copy *c);
 
 /* Reads a body whose stub was seen earlier, in the records with this seed. It is good until the
  * next read. PH_ENOTFOUND: those records have changed since. Otherwise as above. */
-int ph__segment_recall(ph_hub *h, ph_key id, uint64_t seed, ph_key key, ph_key *body) PH_MUST_CHECK;
+[[nodiscard]] int ph__segment_recall(ph_hub *h, ph_key id, uint64_t seed, ph_key key, ph_key *body);
 
 void ph__segments_evict(ph_hub *h, ph_copy *c);
 void ph__segments_stored(ph_hub *h, const ph_index *keys); /* of a write; NULL: it had all */

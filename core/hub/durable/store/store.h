@@ -73,9 +73,9 @@ void ph__store_end(ph_hub *h);
 
 /* ---- table.c */
 uint64_t ph__next_counter(ph_hub *h);
-int ph__r_counter(ph_hub *h, ph_reader *r, uint64_t *out) PH_MUST_CHECK; /* advances the clock */
+[[nodiscard]] int ph__r_counter(ph_hub *h, ph_reader *r, uint64_t *out); /* advances the clock */
 void ph__w_epoch(ph_buf *b, ph_epoch e);
-int ph__r_epoch(ph_hub *h, ph_reader *r, ph_epoch *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_epoch(ph_hub *h, ph_reader *r, ph_epoch *out);
 ph_reg *ph__register_find(ph_hub *h, ph_key id);
 ph_reg *ph__register_get(ph_hub *h, ph_key id); /* NULL: no memory */
 void ph__register_list(ph_hub *h, ph_reg *reg, ph_register_list list);
@@ -86,12 +86,12 @@ ph_reg *ph__register_next(const ph_hub *h, const ph_reg *prev); /* NULL: the fir
 ph_claim *ph__claim_find(const ph_reg *reg, ph_epoch e);
 ph_claim *ph__highest_committed(const ph_reg *reg);
 /* Inserts the claim, or adds its flags to the known one. PH_ENOMEM: nothing has changed. */
-int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c) PH_MUST_CHECK;
+[[nodiscard]] int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c);
 /* The same, and with voters a committed claim retires all lower claims and their copies. */
-int ph__claim_learn(ph_hub *h, ph_reg *reg, const ph_claim *c) PH_MUST_CHECK;
+[[nodiscard]] int ph__claim_learn(ph_hub *h, ph_reg *reg, const ph_claim *c);
 void ph__claim_drop(ph_hub *h, ph_reg *reg, ph_claim *c);         /* with its copy */
 void ph__w_claim(ph_batch *b, const ph_claim *c, unsigned flags); /* of its flags only these */
-int ph__r_claim(ph_hub *h, ph_rows *in, ph_claim *out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_claim(ph_hub *h, ph_rows *in, ph_claim *out);
 void ph__w_claims(ph_batch *b, const ph_reg *reg, const ph_claim *except, unsigned flags);
 void ph__refuse_claim(ph_hub *h, const ph_peer *to, ph_key id, uint64_t counter);
 bool ph__is_frozen(const ph_hub *h);
@@ -125,20 +125,20 @@ ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);       /* never an import 
 ph_copy *ph__copy_by_seed(const ph_reg *reg, uint64_t seed); /* reg may be NULL */
 /* Atomic: 1 if something has changed, else 0 or PH_ENOMEM. state.p NULL: the state stays. Changes
  * need the records in memory. */
-int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) PH_MUST_CHECK;
+[[nodiscard]] int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes);
 void ph__copy_erase(ph_hub *h, ph_copy *c);                  /* its state and records */
 bool ph__copy_mark(ph_hub *h, ph_copy *c, uint64_t wake_at); /* false: it had that mark */
-int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) PH_MUST_CHECK; /* a loaded one */
+[[nodiscard]] int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p); /* a loaded one */
 ph_bytes *ph__copy_read(ph_hub *h, ph_copy *c); /* see ph_backend.read */
 size_t ph__size_of_states(const ph_reg *reg);   /* of all its copies, without their records */
 bool ph__is_actor(const ph_spec *spec);
 /* Sets `fields`, which lasts until the state changes. Fails like ph__copy_load. */
-int ph__copy_cache_fields(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
+[[nodiscard]] int ph__copy_cache_fields(ph_hub *h, ph_copy *c);
 void ph__copy_forget_fields(ph_hub *h, ph_copy *c);
 void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records); /* a loaded one */
 void ph__w_copy_fields(ph_hub *h, ph_batch *b,
                        const ph_copy *c); /* all before the map of records */
-int ph__r_copy(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK;
+[[nodiscard]] int ph__r_copy(ph_hub *h, ph_rows *in, ph_copy **out);
 
 /* ---- retention.c */
 /* True if the copy's start has ended, and no later start of the id is to inherit the state. */
@@ -154,9 +154,9 @@ void ph__attended(ph_hub *h, ph_row *r); /* restarts that time */
 /* ---- eviction.c */
 /* The state and all records are in memory until the row is next looked at. PH_ENOMEM, or the
  * storage's error. */
-int ph__copy_load(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
-int ph__copy_load_state(ph_hub *h, ph_copy *c) PH_MUST_CHECK; /* The same without the bulk, */
-int ph__copy_load_bulk(ph_hub *h, ph_copy *c) PH_MUST_CHECK;  /* and only the bulk. */
+[[nodiscard]] int ph__copy_load(ph_hub *h, ph_copy *c);
+[[nodiscard]] int ph__copy_load_state(ph_hub *h, ph_copy *c); /* The same without the bulk, */
+[[nodiscard]] int ph__copy_load_bulk(ph_hub *h, ph_copy *c);  /* and only the bulk. */
 /* Deletes the records of a kept copy, here and in the storage. True: its seed is used up. */
 bool ph__copy_discard_records(ph_hub *h, ph_copy *c);
 /* These two do nothing unless the copy is asleep, or in a snapshot. The storage must have what

@@ -25,13 +25,13 @@ typedef struct ph_bulk_stream {
 
 bool ph__can_stream_bulk(const ph_hub *h, const ph_copy *c);
 bool ph__can_stream_segments(const ph_hub *h, const ph_copy *c);
-int ph__stream_init(ph_hub *h, ph_bulk_stream *s, const ph_copy *c) PH_MUST_CHECK; /* PH_ENOMEM */
+[[nodiscard]] int ph__stream_init(ph_hub *h, ph_bulk_stream *s, const ph_copy *c); /* PH_ENOMEM */
 /* The same for some of the copy's segments, in this order. */
-int ph__stream_init_segments(ph_hub *h, ph_bulk_stream *s, const ph_copy *c,
-                             const ph_keyed_record *const *segments, size_t count) PH_MUST_CHECK;
+[[nodiscard]] int ph__stream_init_segments(ph_hub *h, ph_bulk_stream *s, const ph_copy *c,
+                                           const ph_keyed_record *const *segments, size_t count);
 /* 1: *changes is the next piece, which may be empty, and is good until the next call. 0: call
  * again. PH_EDAMAGED, PH_ENOTFOUND: the storage has other records. Or the storage's error. */
-int ph__stream_next(ph_hub *h, ph_bulk_stream *s, ph_key id, ph_key *changes) PH_MUST_CHECK;
+[[nodiscard]] int ph__stream_next(ph_hub *h, ph_bulk_stream *s, ph_key id, ph_key *changes);
 void ph__stream_deinit(ph_bulk_stream *s); /* also of a zeroed one */
 
 #endif

@@ -63,8 +63,8 @@ typedef struct ph_delta_target {
 } ph_delta_target;
 
 /* These two return as ph__keyed_apply does, but after an error the target is good for nothing. */
-int ph__changes_apply(const ph_delta_target *target, ph_key changes) PH_MUST_CHECK;
+[[nodiscard]] int ph__changes_apply(const ph_delta_target *target, ph_key changes);
 /* Makes the records equal to those of the sender. PH_ECONFLICT: they lack the sender's digest. */
-int ph__delta_apply(const ph_delta_target *target, const ph_bytes *delta) PH_MUST_CHECK;
+[[nodiscard]] int ph__delta_apply(const ph_delta_target *target, const ph_bytes *delta);
 
 #endif

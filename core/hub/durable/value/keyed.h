@@ -82,13 +82,13 @@ static inline size_t ph__keyed_count(const ph_keyed *k) {
 /* Takes the first one off checked changes. False: there is none. */
 bool ph__keyed_take_change(ph_key *changes, ph_keyed_change *out);
 size_t ph__change_size(ph_keyed_change c);         /* as ph_keyed.bytes counts it */
-int ph__keyed_check(ph_key changes) PH_MUST_CHECK; /* PH_EMALFORMED */
+[[nodiscard]] int ph__keyed_check(ph_key changes); /* PH_EMALFORMED */
 /* Keeps only the last change of each record, in their order. PH_ENOMEM: nothing has changed. */
-int ph__changes_coalesce(ph_buf *changes) PH_MUST_CHECK;
+[[nodiscard]] int ph__changes_coalesce(ph_buf *changes);
 /* Of checked changes. Calls `touched`, if given, for each record that differs afterwards. Returns
  * 1 if any does, else 0. PH_ENOMEM: nothing has changed. */
-int ph__keyed_apply(const ph_env *env, ph_keyed *k, ph_key changes, ph_keyed_touched *touched,
-                    void *ctx) PH_MUST_CHECK;
+[[nodiscard]] int ph__keyed_apply(const ph_env *env, ph_keyed *k, ph_key changes,
+                                  ph_keyed_touched *touched, void *ctx);
 void ph__keyed_clear(const ph_env *env, ph_keyed *k);
 /* Frees the next n records. Until this returns true, `k` is good for nothing else. */
 bool ph__keyed_clear_some(const ph_env *env, ph_keyed *k, ph_index_iter *it, size_t n);

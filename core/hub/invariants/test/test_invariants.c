@@ -44,7 +44,7 @@ static void a_child_out_of_step_with_its_state_is_noticed(void **state) {
   EXPECT_VIOLATION(".then & 1u", c->then = PH_THEN_NONE, ph__check_row(h, c->row));
   EXPECT_VIOLATION("permits_timer", ph__child_extra(c)->timer_use = PH_USE_BACKOFF,
                    ph__check_row(h, c->row));
-  EXPECT_VIOLATION("is_armed", (void)!ph__child_set_timer(c, PH_USE_STAY, 1),
+  EXPECT_VIOLATION("is_armed", (void)ph__child_set_timer(c, PH_USE_STAY, 1),
                    c->extra->timer_use = PH_USE_NONE, ph__check_row(h, c->row));
   EXPECT_VIOLATION("c->report", c->report = true, ph__check_row(h, c->row));
   EXPECT_VIOLATION("move step",
@@ -63,7 +63,7 @@ static void live_starts_that_are_unsorted_or_ended_are_noticed(void **state) {
   larger.num.counter++;
   EXPECT_VIOLATION("ph__row_compare", r->live->next = &larger, ph__check_row(h, r));
   EXPECT_VIOLATION("a live start has ended",
-                   (void)!ph_ranges_add(&h->registry.own.ended, ended, NULL, NULL),
+                   (void)ph_ranges_add(&h->registry.own.ended, ended, NULL, NULL),
                    ph__check_idle_hub(h));
   hs_free(s);
 }

@@ -312,7 +312,7 @@ static void kill_one(hs *s) {
   if (l == &ct.all) return;
   ph_proc *p = PH_CONTAINER(l, ct_counter, list)->proc;
   ph_bytes *why = ph_reason_str(p->sys, "oops", 4);
-  (void)!ph_signal(p->sys, p->pid, p->pid, why, true);
+  (void)ph_signal(p->sys, p->pid, p->pid, why, true);
   ph_bytes_unref(p->sys->env, why);
 }
 

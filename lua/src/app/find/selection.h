@@ -43,11 +43,11 @@ typedef struct lph_selection {
 
 /* The query is packed by lua/phub/app/find/query.lua, and must outlive the selection.
  * PH_EMALFORMED, PH_ENOMEM. lph_selection_deinit follows in any case, and may be repeated. */
-int lph_selection_init(lph_selection *s, const ph_env *env, ph_key query) PH_MUST_CHECK;
+[[nodiscard]] int lph_selection_init(lph_selection *s, const ph_env *env, ph_key query);
 void lph_selection_deinit(lph_selection *s);
 
 /* `fields` is from ph_fields_pack. Each actor may be offered once. PH_ENOMEM */
-int lph_selection_offer(lph_selection *s, ph_key name, ph_bytes *fields) PH_MUST_CHECK;
+[[nodiscard]] int lph_selection_offer(lph_selection *s, ph_key name, ph_bytes *fields);
 /* True if the selection is full, and none of its rows sorts after this actor. */
 bool lph_selection_ends_by(const lph_selection *s, ph_key name, const ph_bytes *fields);
 

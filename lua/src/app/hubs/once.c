@@ -64,7 +64,7 @@ static void push_records(lph_ctx *ctx, lua_State *L, ph_reader *r) {
 
 static void kill_server(const lph_proc *lp) { /* of this node, which takes no memory */
   ph_sys *sys = lp->p->sys;
-  (void)!ph_signal(sys, lp->p->pid, lp->p->pid, ph_reason_get(sys, PH_REASON_KILL), true);
+  (void)ph_signal(sys, lp->p->pid, lp->p->pid, ph_reason_get(sys, PH_REASON_KILL), true);
 }
 
 /* attach(instance) -> the records that belong to the state, by name
