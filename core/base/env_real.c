@@ -16,15 +16,13 @@
 
 /* CLOCK_MONOTONIC stands still while the machine is suspended: what others do meanwhile would go
  * unnoticed. */
-static uint64_t real_now(void *ctx) {
-  (void)ctx;
+static uint64_t real_now(void *) {
   struct timespec ts;
   clock_gettime(CLOCK_BOOTTIME, &ts);
   return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
 }
 
-static uint64_t real_wall(void *ctx) {
-  (void)ctx;
+static uint64_t real_wall(void *) {
   struct timespec ts;
   clock_gettime(CLOCK_REALTIME, &ts);
   return (uint64_t)ts.tv_sec * 1000u + (uint64_t)ts.tv_nsec / 1000000u;
@@ -40,8 +38,7 @@ static uint64_t delayed(void) {
   return waited;
 }
 
-static void real_usage(void *ctx, ph_usage *out) {
-  (void)ctx;
+static void real_usage(void *, ph_usage *out) {
   struct timespec ts;
   unsigned long long size, resident = 0;
   clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &ts);
@@ -53,8 +50,7 @@ static void real_usage(void *ctx, ph_usage *out) {
   out->memory = pages > 0 ? (double)resident / (double)pages : 0;
 }
 
-static void real_random(void *ctx, void *out, size_t n) {
-  (void)ctx;
+static void real_random(void *, void *out, size_t n) {
   for (char *p = out; n;) {
     ssize_t got = getrandom(p, n, 0);
     if (got < 0) {
@@ -66,8 +62,7 @@ static void real_random(void *ctx, void *out, size_t n) {
   }
 }
 
-static void *real_realloc(void *ctx, void *p, size_t n) {
-  (void)ctx;
+static void *real_realloc(void *, void *p, size_t n) {
   if (n) return realloc(p, n);
   free(p);
   return NULL;

@@ -139,9 +139,7 @@ static void reap(ph_cluster *c) {
     ph__target_free(PH_CONTAINER(e, ph__target, in_all));
 }
 
-static void quiet(void *ctx, uint32_t type, uint64_t a, uint64_t b, const void *p, size_t n) {
-  (void)ctx, (void)type, (void)a, (void)b, (void)p, (void)n;
-}
+static void quiet(void *, uint32_t, uint64_t, uint64_t, const void *, size_t) {}
 
 void ph_cluster_free(ph_cluster *c) {
   if (!c) return;

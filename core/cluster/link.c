@@ -410,10 +410,9 @@ static void on_dialled(void *ctx, ph_conn *conn, void *user, int err) {
   ph__exit(c);
 }
 
-static void on_data(void *ctx, ph_conn *conn, void *user, const uint8_t *p, size_t n) {
+static void on_data(void *ctx, ph_conn *, void *user, const uint8_t *p, size_t n) {
   ph_cluster *c = ctx;
   ph__link *l = user;
-  (void)conn;
   ph__enter(c);
   c->stats.bytes_in += n;
   l->heard = c->seen;
@@ -422,10 +421,9 @@ static void on_data(void *ctx, ph_conn *conn, void *user, const uint8_t *p, size
   ph__exit(c);
 }
 
-static void on_close(void *ctx, ph_conn *conn, void *user, int reason) {
+static void on_close(void *ctx, ph_conn *, void *user, int) {
   ph_cluster *c = ctx;
   ph__link *l = user;
-  (void)conn, (void)reason;
   ph__enter(c);
   l->conn = NULL;
   ph__link_failed(l, PH_ECLOSED);

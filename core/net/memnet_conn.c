@@ -229,9 +229,9 @@ static life *life_of(ph_transport *t) {
   return PH_CONTAINER(t, life, t);
 }
 
-static int op_listen(ph_transport *t, const char *address, char *bound, size_t bound_size) {
+static int op_listen(ph_transport *t, const char *, char *bound, size_t bound_size) {
   life *lf = life_of(t);
-  (void)address; /* a host has one address and any number of ports that are all the same */
+  /* a host has one address and any number of ports that are all the same */
   if (lf->dead) return PH_ECLOSED;
   if (lf->listening) return PH_EINVAL;
   int n = snprintf(bound, bound_size, "mem:%d", lf->host);
@@ -378,8 +378,7 @@ static bool is_reset(const ph_conn *c) {
   return s->local || !route_of(c->m, c->remote, c->host)->cut;
 }
 
-static int op_write(ph_transport *t, ph_conn *c, const void *p, size_t n) {
-  (void)t;
+static int op_write(ph_transport *, ph_conn *c, const void *p, size_t n) {
   ph_memnet *m = c->m;
   if (c->state == END_OVER || is_reset(c)) return PH_ECLOSED;
   if (c->state != END_OPEN) return PH_ENOCONN;
@@ -402,8 +401,7 @@ static int op_write(ph_transport *t, ph_conn *c, const void *p, size_t n) {
   return 0;
 }
 
-static size_t op_queued(ph_transport *t, ph_conn *c) {
-  (void)t;
+static size_t op_queued(ph_transport *, ph_conn *c) {
   return c->unacked > SEND_BUFFER ? c->unacked - SEND_BUFFER : 0;
 }
 
@@ -419,8 +417,7 @@ static void drop_queued(ph_conn *receiver) {
   }
 }
 
-static void op_close(ph_transport *t, ph_conn *c, int flush) {
-  (void)t;
+static void op_close(ph_transport *, ph_conn *c, int flush) {
   if (c->state == END_OVER && !c->zombie) return; /* its last callback runs; freed after it */
   ph_conn *peer = c->peer;
   if (peer && peer->state == END_SYN) {
@@ -436,8 +433,7 @@ static void op_unlisten(ph_transport *t) {
   life_of(t)->listening = false;
 }
 
-static void op_remote(ph_transport *t, ph_conn *c, char *out, size_t size) {
-  (void)t;
+static void op_remote(ph_transport *, ph_conn *c, char *out, size_t size) {
   snprintf(out, size, "mem:%d", c->remote);
 }
 

@@ -312,8 +312,8 @@ static int reply_for_another(ph_sys *s, ph_ref ref, ph_msg *m) {
   return rc;
 }
 
-int ph_reply(ph_sys *s, ph_pid from, ph_ref ref, ph_msg *m) {
-  (void)from; /* the ref alone identifies the waiter */
+int ph_reply(ph_sys *s, ph_pid, ph_ref ref, ph_msg *m) {
+  /* the ref alone identifies the waiter */
   ph_refobj *o = ph__ref_find(s, ref);
   if (!o && ph_id_node(ref) != PH_SELF) return reply_for_another(s, ref, m);
   if (!o || (o->kind != PH_R_WAITER && o->kind != PH_R_REMOTE_MONITOR)) {

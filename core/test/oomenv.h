@@ -9,21 +9,17 @@
 
 static te mem;
 
-static uint64_t env_wall(void *ctx) {
+static uint64_t env_wall(void *) {
   struct timespec ts;
-  (void)ctx;
   clock_gettime(CLOCK_REALTIME, &ts);
   return (uint64_t)ts.tv_sec * 1000u + (uint64_t)ts.tv_nsec / 1000000u;
 }
 
-static void env_random(void *ctx, void *out, size_t n) {
-  (void)ctx;
+static void env_random(void *, void *out, size_t n) {
   if (getrandom(out, n, 0) != (ssize_t)n) abort();
 }
 
-static void env_log(void *ctx, int level, const char *line) {
-  (void)ctx, (void)level, (void)line;
-}
+static void env_log(void *, int, const char *) {}
 
 /* these two stand for base/env_real.c, which is not linked */
 void ph_env_real(ph_env *out) {

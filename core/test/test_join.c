@@ -13,14 +13,10 @@
 
 enum { TARGETS = 9, FOREVER_MS = 1000000, SHORT_MS = 5 };
 
-static void no_start(void *ctx, struct ph_hub *hub, const char *id, size_t id_len,
-                     const struct ph_spec *spec, uint64_t token) {
-  (void)ctx, (void)hub, (void)id, (void)id_len, (void)spec, (void)token;
-}
+static void no_start(void *, struct ph_hub *, const char *, size_t, const struct ph_spec *,
+                     uint64_t) {}
 
-static void no_abandon(void *ctx, struct ph_hub *hub, uint64_t token) {
-  (void)ctx, (void)hub, (void)token;
-}
+static void no_abandon(void *, struct ph_hub *, uint64_t) {}
 
 static int start(ph_rt **rt) {
   ph_sys_host sys_host = {0};
@@ -55,8 +51,7 @@ static void await_free(ph_rt *rt) {
   }
 }
 
-static void only_as_long_as_it_may(void **state) {
-  (void)state;
+static void only_as_long_as_it_may(void **) {
   ph_rt *rt;
   assert_int_equal(start(&rt), 0);
   assert_int_equal(join(rt, "join-nobody@127.0.0.1", 0), 0);
@@ -87,8 +82,7 @@ static int join_many(ph_rt *rt) {
   return err;
 }
 
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void each_allocation_may_fail(void **) {
   long n = 1;
   for (bool tripped = true; tripped; n++) {
     ph_rt *rt;
@@ -105,8 +99,7 @@ static void each_allocation_may_fail(void **state) {
   assert_true(n > 3);
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   return oom_init();
 }
 

@@ -22,8 +22,7 @@ static void step(void *rt) {
   ph_rt_step(*(ph_rt **)rt, 0);
 }
 
-static void count_probe(void *ctx, uint64_t request, int err, const char *name, size_t n) {
-  (void)ctx, (void)request, (void)err, (void)name, (void)n;
+static void count_probe(void *, uint64_t, int, const char *, size_t) {
   probes++;
 }
 
@@ -80,8 +79,7 @@ static void add_dns_name(const char *name, const int *hosts, int n) {
   assert_int_equal(ph_memnet_name(ph_world_net(world), name, hosts, n), 0);
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   te_init(&memory, 1);
   world = ph_world_new(&memory.env, 1);
   for (int i = 0; i < NODES; i++) assert_int_equal(ph_world_host(world), i);
@@ -91,8 +89,7 @@ static int setup(void **state) {
   return 0;
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   for (int i = 0; i < NODES; i++)
     if (rts[i]) crash(i);
   ph_world_free(world);
@@ -100,8 +97,7 @@ static int teardown(void **state) {
   return 0;
 }
 
-static void a_node_without_a_list_has_joined_all(void **state) {
-  (void)state;
+static void a_node_without_a_list_has_joined_all(void **) {
   boot(B, "secret");
   join(B, names[A]);
   pass(LONG_MS);
@@ -109,8 +105,7 @@ static void a_node_without_a_list_has_joined_all(void **state) {
   assert_false(joins(B));
 }
 
-static void the_node_itself_counts_as_answered(void **state) {
-  (void)state;
+static void the_node_itself_counts_as_answered(void **) {
   add_dns_name("self", (int[]){A}, 1);
   join(A, names[A]);
   assert_true(has_joined_all());
@@ -119,8 +114,7 @@ static void the_node_itself_counts_as_answered(void **state) {
   assert_true(poll_for(LONG_MS));
 }
 
-static void every_target_must_answer_once(void **state) {
-  (void)state;
+static void every_target_must_answer_once(void **) {
   join(A, names[B]);
   join(A, "mem:2");
   assert_int_equal(ph_rt_join_wait(rts[A], names[B], 100), 0); /* the list outlives the wait */
@@ -133,8 +127,7 @@ static void every_target_must_answer_once(void **state) {
   assert_true(joins(C));
 }
 
-static void answers_count_without_polls_or_probes(void **state) {
-  (void)state;
+static void answers_count_without_polls_or_probes(void **) {
   add_dns_name("db", (int[]){C}, 1);
   join(A, names[B]);
   join(A, "db:7000");
@@ -150,8 +143,7 @@ static void answers_count_without_polls_or_probes(void **state) {
   assert_int_equal(probes, 0);
 }
 
-static void a_probe_identifies_a_node_that_dialled_first(void **state) {
-  (void)state;
+static void a_probe_identifies_a_node_that_dialled_first(void **) {
   join(A, "db:7000");
   boot(B, "secret");
   boot(C, "secret");
@@ -165,8 +157,7 @@ static void a_probe_identifies_a_node_that_dialled_first(void **state) {
   assert_false(joins(C));
 }
 
-static void a_dns_name_needs_one_answer(void **state) {
-  (void)state;
+static void a_dns_name_needs_one_answer(void **) {
   add_dns_name("all", (int[]){B, C}, 2);
   join(A, "all:7000");
   assert_false(poll_for(LONG_MS));
@@ -174,16 +165,14 @@ static void a_dns_name_needs_one_answer(void **state) {
   assert_true(poll_for(LONG_MS));
 }
 
-static void a_refusal_is_no_answer(void **state) {
-  (void)state;
+static void a_refusal_is_no_answer(void **) {
   boot(B, "another cookie");
   join(A, ph_rt_address(rts[B]));
   assert_false(poll_for(LONG_MS));
   assert_in_range(probes, 1, LONG_MS / 1000 + 1);
 }
 
-static void one_probe_is_outstanding_at_most(void **state) {
-  (void)state;
+static void one_probe_is_outstanding_at_most(void **) {
   boot(B, "secret");
   ph_world_pause(world, B, true);
   join(A, ph_rt_address(rts[B]));
@@ -192,8 +181,7 @@ static void one_probe_is_outstanding_at_most(void **state) {
   assert_int_equal(probes, 1);
 }
 
-static void a_restarted_node_has_a_new_list(void **state) {
-  (void)state;
+static void a_restarted_node_has_a_new_list(void **) {
   join(A, names[B]);
   ph_rt_node_end(rts[A]);
   assert_false(has_joined_all());
@@ -205,8 +193,7 @@ static const char *silent_target(size_t i) {
   return ph_node_silent_target(ph_rt_node(rts[A]), i);
 }
 
-static void a_target_is_silent_until_it_answers_and_while_it_is_lost(void **state) {
-  (void)state;
+static void a_target_is_silent_until_it_answers_and_while_it_is_lost(void **) {
   join(A, "all:7000");
   assert_string_equal(silent_target(0), "all:7000");
   assert_null(silent_target(1));
@@ -223,8 +210,7 @@ static void a_target_is_silent_until_it_answers_and_while_it_is_lost(void **stat
   assert_null(silent_target(0));
 }
 
-static void a_target_that_has_left_or_is_forgotten_is_not_silent(void **state) {
-  (void)state;
+static void a_target_that_has_left_or_is_forgotten_is_not_silent(void **) {
   boot(B, "secret");
   join(A, ph_rt_address(rts[B]));
   assert_true(poll_for(LONG_MS));

@@ -23,14 +23,10 @@
 /* ---- hosts, behaviours, waiters ---------------------------------------------------------------
  */
 
-static void no_start(void *ctx, struct ph_hub *hub, const char *id, size_t id_len,
-                     const struct ph_spec *spec, uint64_t token) {
-  (void)ctx, (void)hub, (void)id, (void)id_len, (void)spec, (void)token;
-}
+static void no_start(void *, struct ph_hub *, const char *, size_t, const struct ph_spec *,
+                     uint64_t) {}
 
-static void no_abandon(void *ctx, struct ph_hub *hub, uint64_t token) {
-  (void)ctx, (void)hub, (void)token;
-}
+static void no_abandon(void *, struct ph_hub *, uint64_t) {}
 
 static ph_rt *new_runtime(void) {
   ph_sys_host sys_host = {0};
@@ -73,8 +69,7 @@ static ph_run serve(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void served(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s, (void)reason;
+static void served(ph_sys *, ph_proc *p, ph_bytes *) {
   ((server *)p->data)->p = NULL;
 }
 
@@ -95,10 +90,9 @@ typedef struct answer {
   uint64_t number;
 } answer;
 
-static void answered(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
+static void answered(ph_waiter *w, int err, ph_msg *m, ph_bytes *) {
   answer *a = (answer *)(void *)w;
   ph_reader r;
-  (void)reason;
   a->calls++;
   a->err = err;
   a->len = m ? m->len : 0;
@@ -174,8 +168,7 @@ static char runtime_dir[64];
 /* ---- tests ------------------------------------------------------------------------------------
  */
 
-static void a_runtime_without_a_node_waits_for_its_timers(void **state) {
-  (void)state;
+static void a_runtime_without_a_node_waits_for_its_timers(void **) {
   ph_rt *rt = new_runtime();
   answer a;
   answer_init(&a, rt);
@@ -209,8 +202,7 @@ static void *wake_soon(void *arg) {
   return NULL;
 }
 
-static void a_wake_ends_the_wait(void **state) {
-  (void)state;
+static void a_wake_ends_the_wait(void **) {
   ph_rt *rt = new_runtime();
   pthread_t t;
   assert_int_equal(pthread_create(&t, NULL, wake_soon, rt), 0);
@@ -225,8 +217,7 @@ static void a_wake_ends_the_wait(void **state) {
   ph_rt_free(rt);
 }
 
-static void two_nodes_call_each_other(void **state) {
-  (void)state;
+static void two_nodes_call_each_other(void **) {
   ph_rt *a = new_runtime(), *b = new_runtime();
   server sa, sb;
   answer x, y, nobody;
@@ -271,8 +262,7 @@ static void turn(ph_rt *rt) {
 
 /* Only when its descriptor says so. Now and then the standby thread has taken over the event loop.
  */
-static void a_guest_in_another_loop_is_called_whenever_it_has_to_turn(void **state) {
-  (void)state;
+static void a_guest_in_another_loop_is_called_whenever_it_has_to_turn(void **) {
   ph_rt *a = new_runtime(), *b = new_runtime();
   struct pollfd p = {.events = POLLIN, .fd = ph_rt_fd(a)};
   server sa;
@@ -308,8 +298,7 @@ static void a_guest_in_another_loop_is_called_whenever_it_has_to_turn(void **sta
   ph_rt_free(b);
 }
 
-static void many_and_large_messages_keep_their_order(void **state) {
-  (void)state;
+static void many_and_large_messages_keep_their_order(void **) {
   enum { MANY = 50000, LARGE = 9 * 1024 * 1024 };
   ph_rt *a = new_runtime(), *b = new_runtime();
   server sb;
@@ -347,8 +336,7 @@ static void many_and_large_messages_keep_their_order(void **state) {
 }
 
 /* It never comes to a step: the port itself must flush, and tell it to stop. */
-static void a_process_that_sends_for_ever_is_stopped(void **state) {
-  (void)state;
+static void a_process_that_sends_for_ever_is_stopped(void **) {
   ph_rt *a = new_runtime(), *b = new_runtime();
   server sb;
   start_server(b, &sb);
@@ -384,8 +372,7 @@ static void a_process_that_sends_for_ever_is_stopped(void **state) {
   ph_rt_free(b);
 }
 
-static void a_message_beyond_the_limit_is_refused(void **state) {
-  (void)state;
+static void a_message_beyond_the_limit_is_refused(void **) {
   ph_rt *a = new_runtime(), *b = new_runtime();
   ph_cluster_config c = config("a@127.0.0.1");
   c.max_message = 100000;
@@ -407,8 +394,7 @@ static void a_message_beyond_the_limit_is_refused(void **state) {
   ph_rt_free(b);
 }
 
-static void a_node_leaves_and_may_start_again(void **state) {
-  (void)state;
+static void a_node_leaves_and_may_start_again(void **) {
   ph_rt *a = new_runtime(), *b = new_runtime();
   server sa, sb;
   ph_ref ref;
@@ -441,15 +427,13 @@ static void a_node_leaves_and_may_start_again(void **state) {
 static int connect_err;
 static uint64_t connect_request;
 static char connect_name[64];
-static void on_connected(void *ctx, uint64_t request, int err, const char *name, size_t n) {
-  (void)ctx;
+static void on_connected(void *, uint64_t request, int err, const char *name, size_t n) {
   connect_request = request;
   connect_err = err;
   snprintf(connect_name, sizeof connect_name, "%.*s", (int)n, name ? name : "");
 }
 
-static void a_request_to_connect_is_answered(void **state) {
-  (void)state;
+static void a_request_to_connect_is_answered(void **) {
   ph_rt *a = new_runtime(), *b = new_runtime();
   uint64_t request;
   char old[64];
@@ -478,8 +462,7 @@ static void a_request_to_connect_is_answered(void **state) {
   ph_rt_free(a);
 }
 
-static void nothing_remains(void **state) {
-  (void)state;
+static void nothing_remains(void **) {
   int fds = ne_count("/proc/self/fd"), threads = ne_count("/proc/self/task");
   for (int i = 0; i < 3; i++) {
     ph_rt *a = new_runtime(), *b = new_runtime();
@@ -505,8 +488,7 @@ static void nothing_remains(void **state) {
 /* allocations of the interpreter's side (and of both queues) of at least this size fail */
 static _Atomic size_t refuse = SIZE_MAX; /* the standby thread may ask, too */
 
-static void *refusing(void *ctx, void *p, size_t n) {
-  (void)ctx;
+static void *refusing(void *, void *p, size_t n) {
   if (n >= refuse) return NULL;
   if (n) return realloc(p, n);
   free(p);
@@ -520,8 +502,7 @@ static ph_rt *refusing_runtime(void) {
   return rt;
 }
 
-static void news_that_finds_no_memory_is_kept(void **state) {
-  (void)state;
+static void news_that_finds_no_memory_is_kept(void **) {
   ph_rt *a = refusing_runtime(), *b = new_runtime();
   start_node(a, "a@127.0.0.1");
   start_node(b, "b@127.0.0.1");
@@ -551,8 +532,7 @@ static ph_msg *large(ph_rt *rt, ph_class cls, size_t n) {
   return m;
 }
 
-static void a_frame_that_finds_no_memory_resets_its_link(void **state) {
-  (void)state;
+static void a_frame_that_finds_no_memory_resets_its_link(void **) {
   enum { LARGE = 800 * 1024 };
   ph_rt *a = refusing_runtime(), *b = new_runtime();
   server sb;
@@ -585,8 +565,7 @@ static void a_frame_that_finds_no_memory_resets_its_link(void **state) {
   ph_rt_free(b);
 }
 
-static void a_sender_hears_that_there_is_no_memory(void **state) {
-  (void)state;
+static void a_sender_hears_that_there_is_no_memory(void **) {
   ph_rt *a = refusing_runtime(), *b = new_runtime();
   answer call;
   start_node(a, "a@127.0.0.1");
@@ -668,8 +647,7 @@ static void call_child(ph_rt *rt, uint64_t v) {
   assert_int_equal(a.number, v);
 }
 
-static void another_process_answers_fast_and_its_death_is_seen(void **state) {
-  (void)state;
+static void another_process_answers_fast_and_its_death_is_seen(void **) {
   enum { CALLS = 20000 };
   char address[128];
   fork_child(address, sizeof address);
@@ -701,15 +679,13 @@ static void another_process_answers_fast_and_its_death_is_seen(void **state) {
   ph_rt_free(rt);
 }
 
-static int in_own_dir(void **state) {
-  (void)state;
+static int in_own_dir(void **) {
   snprintf(runtime_dir, sizeof runtime_dir, "/tmp/phub-test-XXXXXX");
   if (!mkdtemp(runtime_dir)) return -1;
   return setenv("XDG_RUNTIME_DIR", runtime_dir, 1);
 }
 
-static int remove_dir(void **state) {
-  (void)state;
+static int remove_dir(void **) {
   char inner[96];
   snprintf(inner, sizeof inner, "%s/phub", runtime_dir);
   DIR *d = opendir(inner);

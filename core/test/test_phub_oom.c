@@ -12,14 +12,10 @@
 
 /* ---- two nodes ---- */
 
-static void no_start(void *ctx, struct ph_hub *hub, const char *id, size_t id_len,
-                     const struct ph_spec *spec, uint64_t token) {
-  (void)ctx, (void)hub, (void)id, (void)id_len, (void)spec, (void)token;
-}
+static void no_start(void *, struct ph_hub *, const char *, size_t, const struct ph_spec *,
+                     uint64_t) {}
 
-static void no_abandon(void *ctx, struct ph_hub *hub, uint64_t token) {
-  (void)ctx, (void)hub, (void)token;
-}
+static void no_abandon(void *, struct ph_hub *, uint64_t) {}
 
 static int runtime(ph_rt **out) {
   ph_sys_host sys_host = {0};
@@ -96,8 +92,7 @@ static int scenario(ph_rt **a, ph_rt **b, bool *met) {
   return leave(*a, *b);
 }
 
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void each_allocation_may_fail(void **) {
   int fds = ne_count("/proc/self/fd"), threads = ne_count("/proc/self/task");
   long step = te_slower() > 3 ? 7 : 1, n = 1; /* valgrind sees a part of them */
   for (bool tripped = true; tripped; n += step) {
@@ -119,8 +114,7 @@ static void each_allocation_may_fail(void **state) {
   print_message("%ld points of failure\n", n - 1);
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   if (oom_init()) return -1;
   ph_rt *rt; /* libuv keeps two files of its own once it has made a loop */
   if (runtime(&rt)) return -1;

@@ -40,8 +40,7 @@ static ph_run serve(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void served(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s, (void)reason;
+static void served(ph_sys *, ph_proc *p, ph_bytes *) {
   ((node *)p->data)->server = NULL;
 }
 
@@ -63,9 +62,8 @@ static bool sees(const node *n, int other) {
 
 static void ask(node *n);
 
-static void answered(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
+static void answered(ph_waiter *w, int err, ph_msg *m, ph_bytes *) {
   node *n = PH_CONTAINER(w, node, call);
-  (void)reason;
   if (m) ph_msg_free(w->sys, m);
   if (n->calls) { /* the answer; then a pause */
     n->answers += err == 0;
@@ -100,14 +98,10 @@ static void step(void *ctx) {
   ph_rt_step(n->rt, 0);
 }
 
-static void no_start(void *ctx, struct ph_hub *hub, const char *id, size_t id_len,
-                     const struct ph_spec *spec, uint64_t token) {
-  (void)ctx, (void)hub, (void)id, (void)id_len, (void)spec, (void)token;
-}
+static void no_start(void *, struct ph_hub *, const char *, size_t, const struct ph_spec *,
+                     uint64_t) {}
 
-static void no_abandon(void *ctx, struct ph_hub *hub, uint64_t token) {
-  (void)ctx, (void)hub, (void)token;
-}
+static void no_abandon(void *, struct ph_hub *, uint64_t) {}
 
 static int begin(cluster *c, int i) {
   node *n = &c->n[i];
@@ -172,8 +166,7 @@ static void pass(cluster *c, uint64_t ms) {
 
 /* ---- tests ---- */
 
-static void an_hour_passes_in_no_time(void **state) {
-  (void)state;
+static void an_hour_passes_in_no_time(void **) {
   static cluster c;
   form(&c, 1);
   uint64_t before = ph_world_now(c.w);
@@ -198,15 +191,13 @@ static uint64_t trace_of(uint64_t seed) {
   return trace;
 }
 
-static void a_seed_repeats_a_run(void **state) {
-  (void)state;
+static void a_seed_repeats_a_run(void **) {
   uint64_t one = trace_of(1);
   assert_true(one == trace_of(1));
   assert_true(one != trace_of(2));
 }
 
-static void a_node_that_crashes_is_missed_and_may_begin_again(void **state) {
-  (void)state;
+static void a_node_that_crashes_is_missed_and_may_begin_again(void **) {
   static cluster c;
   form(&c, 3);
   pass(&c, 10000);
@@ -222,8 +213,7 @@ static void a_node_that_crashes_is_missed_and_may_begin_again(void **state) {
 }
 
 /* Nobody calls anybody: only heartbeats tell. */
-static void idle_nodes_notice_a_cut(void **state) {
-  (void)state;
+static void idle_nodes_notice_a_cut(void **) {
   static cluster c;
   te_init(&c.te, 1);
   assert_int_equal(open_world(&c, 6), 0);
@@ -239,8 +229,7 @@ static void idle_nodes_notice_a_cut(void **state) {
   close_world(&c);
 }
 
-static void a_paused_node_does_nothing(void **state) {
-  (void)state;
+static void a_paused_node_does_nothing(void **) {
   static cluster c;
   form(&c, 4);
   pass(&c, 10000);
@@ -257,8 +246,7 @@ static void a_paused_node_does_nothing(void **state) {
 }
 
 /* Its own clock runs ahead, and it makes no step before the others are there. */
-static void work_takes_time(void **state) {
-  (void)state;
+static void work_takes_time(void **) {
   static cluster c;
   form(&c, 5);
   pass(&c, 10000);
@@ -273,8 +261,7 @@ static void work_takes_time(void **state) {
   close_world(&c);
 }
 
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void each_allocation_may_fail(void **) {
   static cluster c;
   bool tripped = true;
   for (long n = 1; tripped; n++) {

@@ -291,8 +291,7 @@ bool ph_subscribers_next(ph_topics *ts, const char *name, size_t n, ph_subscribe
 
 /* ---- Life */
 
-static void turn(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
-  (void)err, (void)m, (void)reason;
+static void turn(ph_waiter *w, int, ph_msg *, ph_bytes *) {
   ph_topics *ts = PH_CONTAINER(w, ph_topics, turn);
   ph__deliver_turn(ts);
   PH_EACH_SAFE(ph__peer, p, &ts->peers, all) {

@@ -19,8 +19,7 @@ enum { PHUB = 1, WORLD }; /* the places of these two modules on Lua's stack */
 
 static volatile sig_atomic_t is_stopping;
 
-static void stop(int signum) {
-  (void)signum;
+static void stop(int) {
   is_stopping = 1;
 }
 

@@ -7,18 +7,15 @@
 
 /* Replaces Lua's function. Simulated nodes preempt with a hook that slows down every bytecode,
  * which real nodes do not pay for. */
-void lua_sethook(lua_State *L, lua_Hook hook, int mask, int count) {
-  (void)L, (void)hook, (void)mask, (void)count;
+void lua_sethook(lua_State *, lua_Hook, int, int) {
 }
 
-static int begin_count(lua_State *L) {
-  (void)L;
+static int begin_count(lua_State *) {
   CALLGRIND_START_INSTRUMENTATION;
   return 0;
 }
 
-static int end_count(lua_State *L) {
-  (void)L;
+static int end_count(lua_State *) {
   CALLGRIND_DUMP_STATS;
   CALLGRIND_STOP_INSTRUMENTATION;
   return 0;

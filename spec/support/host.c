@@ -62,23 +62,20 @@ static int host_join(lua_State *L) {
 }
 
 /* fork() returns in the child. The parent exits when the child has. */
-static int host_fork(lua_State *L) {
+static int host_fork(lua_State *) {
   int status;
-  (void)L;
   if (fork() == 0) return 0;
   _exit(wait(&status) > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : 2);
 }
 
-static int host_block_signals(lua_State *L) {
+static int host_block_signals(lua_State *) {
   sigset_t all;
-  (void)L;
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, NULL);
   return 0;
 }
 
-static int host_reset_signals(lua_State *L) {
-  (void)L;
+static int host_reset_signals(lua_State *) {
   for (int signum = 1; signum < SIGRTMIN; signum++) signal(signum, SIG_DFL);
   return 0;
 }
@@ -89,8 +86,7 @@ static int host_sleep(lua_State *L) {
   return 0;
 }
 
-static void *own_allocator(void *ud, void *block, size_t old, size_t size) {
-  (void)ud, (void)old;
+static void *own_allocator(void *, void *block, size_t, size_t size) {
   if (size) return realloc(block, size);
   free(block);
   return NULL;

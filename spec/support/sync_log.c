@@ -20,7 +20,6 @@ int fdatasync(int fd) {
   return report("synced", fd, syscall(SYS_fdatasync, fd));
 }
 
-int sync_file_range(int fd, off_t offset, off_t count, unsigned flags) {
-  (void)offset, (void)count, (void)flags;
+int sync_file_range(int fd, off_t, off_t, unsigned) {
   return report("written back", fd, 0);
 }

@@ -16,8 +16,7 @@ static void make_key(void) {
   pthread_key_create(&key, thread_ends);
 }
 
-int luaopen_thread_data(void *L) {
-  (void)L;
+int luaopen_thread_data(void *) {
   pthread_once(&once, make_key);
   pthread_setspecific(key, "freed");
   return 0;

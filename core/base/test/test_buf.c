@@ -7,8 +7,7 @@
 #include "base/buf.h"
 #include "base/test/testenv.h"
 
-static void grows_and_keeps_content(void **state) {
-  (void)state;
+static void grows_and_keeps_content(void **) {
   te t;
   te_init(&t, 1);
   ph_buf b;
@@ -43,8 +42,7 @@ static void grows_and_keeps_content(void **state) {
   TE_END(&t);
 }
 
-static void failed_append_changes_nothing(void **state) {
-  (void)state;
+static void failed_append_changes_nothing(void **) {
   te t;
   te_init(&t, 2);
   ph_buf b;
@@ -74,8 +72,7 @@ static void failed_append_changes_nothing(void **state) {
   TE_END(&t);
 }
 
-static void reset_gives_large_memory_back(void **state) {
-  (void)state;
+static void reset_gives_large_memory_back(void **) {
   te t;
   te_init(&t, 3);
   ph_buf b, other;
@@ -92,8 +89,7 @@ static void reset_gives_large_memory_back(void **state) {
   TE_END(&t);
 }
 
-static void consuming_a_long_queue_stays_linear(void **state) {
-  (void)state;
+static void consuming_a_long_queue_stays_linear(void **) {
   te t;
   te_init(&t, 4);
   ph_buf b;
@@ -112,8 +108,7 @@ static void consuming_a_long_queue_stays_linear(void **state) {
   TE_END(&t);
 }
 
-static void bytes_are_counted(void **state) {
-  (void)state;
+static void bytes_are_counted(void **) {
   te t;
   te_init(&t, 5);
   ph_bytes *b = ph_bytes_new(&t.env, "abc", 3);

@@ -7,8 +7,7 @@
 
 #include "base/test/testenv.h"
 
-static void errors_have_code_text_and_number(void **state) {
-  (void)state;
+static void errors_have_code_text_and_number(void **) {
 #define X(name, number, code, text)                                                                \
   assert_int_equal(PH_E##name, -number);                                                           \
   assert_string_equal(ph_err_code(PH_E##name), code);                                              \
@@ -21,8 +20,7 @@ static void errors_have_code_text_and_number(void **state) {
   assert_int_equal(ph_err_number("no such code"), PH_EINVAL);
 }
 
-static void due_times_saturate(void **state) {
-  (void)state;
+static void due_times_saturate(void **) {
   te t;
   te_init(&t, 1);
   assert_int_equal(ph_due(&t.env, 5), t.now + PH_MS(5));
@@ -31,8 +29,7 @@ static void due_times_saturate(void **state) {
   TE_END(&t);
 }
 
-static void memory_comes_from_the_environment(void **state) {
-  (void)state;
+static void memory_comes_from_the_environment(void **) {
   te t;
   te_init(&t, 1);
   char *s = ph_strndup(&t.env, "abcdef", 3);
@@ -55,8 +52,7 @@ static void memory_comes_from_the_environment(void **state) {
   TE_END(&t);
 }
 
-static void log_lines_are_single_and_bounded(void **state) {
-  (void)state;
+static void log_lines_are_single_and_bounded(void **) {
   te t;
   te_init(&t, 1);
   ph_logf(&t.env, PH_LOG_WARN, "node %s\nforged \x1b[0m", "a");
@@ -74,8 +70,7 @@ static void log_lines_are_single_and_bounded(void **state) {
   TE_END(&t);
 }
 
-static void real_environment_works(void **state) {
-  (void)state;
+static void real_environment_works(void **) {
   unsetenv("PHUB_LOG");
   ph_env e;
   ph_env_real(&e);

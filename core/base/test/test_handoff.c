@@ -29,8 +29,7 @@ static void *produce(void *arg) {
   return NULL;
 }
 
-static void arrives_in_order_across_threads(void **state) {
-  (void)state;
+static void arrives_in_order_across_threads(void **) {
   te t;
   te_init(&t, 1);
   ph_handoff h;
@@ -60,8 +59,7 @@ static void arrives_in_order_across_threads(void **state) {
   TE_END(&t);
 }
 
-static void put_may_fail_and_is_not_half_done(void **state) {
-  (void)state;
+static void put_may_fail_and_is_not_half_done(void **) {
   te t;
   te_init(&t, 2);
   ph_handoff h;
@@ -96,8 +94,7 @@ static void put_may_fail_and_is_not_half_done(void **state) {
   TE_END(&t);
 }
 
-static void large_buffers_are_given_back(void **state) {
-  (void)state;
+static void large_buffers_are_given_back(void **) {
   te t;
   te_init(&t, 3);
   ph_handoff h;

@@ -116,16 +116,14 @@ static void run_waves(uint64_t seed, hash_fn hash, size_t items, int steps, bool
   world_free(w);
 }
 
-static void agrees_with_a_model(void **state) {
-  (void)state;
+static void agrees_with_a_model(void **) {
   for (uint64_t seed = 1; seed <= 4; seed += te_stride())
     run_waves(seed, good_hash, ITEMS, 40000, false);
   for (uint64_t seed = 1; seed <= 10; seed += te_stride())
     run_waves(seed, good_hash, 40, 5000, false);
 }
 
-static void agrees_with_a_model_under_collisions(void **state) {
-  (void)state;
+static void agrees_with_a_model_under_collisions(void **) {
   for (uint64_t seed = 1; seed <= 4; seed += te_stride())
     run_waves(seed, crowded_hash, 200, 15000, false);
   for (uint64_t seed = 1; seed <= 4; seed += te_stride())
@@ -133,8 +131,7 @@ static void agrees_with_a_model_under_collisions(void **state) {
 }
 
 /* an item that changes its key is put with the new hash before it is removed with the old one */
-static void an_item_may_be_there_under_two_hashes(void **state) {
-  (void)state;
+static void an_item_may_be_there_under_two_hashes(void **) {
   for (uint64_t a = 0; a < 16; a++)
     for (uint64_t b = 0; b < 16; b++) {
       te t;
@@ -155,16 +152,14 @@ static void an_item_may_be_there_under_two_hashes(void **state) {
     }
 }
 
-static void stays_usable_without_memory(void **state) {
-  (void)state;
+static void stays_usable_without_memory(void **) {
   for (uint64_t seed = 1; seed <= 8; seed += te_stride())
     run_waves(seed, good_hash, ITEMS, 20000, true);
   for (uint64_t seed = 1; seed <= 8; seed += te_stride())
     run_waves(seed, crowded_hash, 100, 10000, true);
 }
 
-static void fills_up_when_it_cannot_grow(void **state) {
-  (void)state;
+static void fills_up_when_it_cannot_grow(void **) {
   world *w = world_new(9, good_hash);
   size_t n = 0;
   te_fail_in(&w->t, 1);
@@ -203,8 +198,7 @@ static void bounded(const ph_index *before, const ph_index *after) {
   assert_true(after->cleared - cleared <= 1024);
 }
 
-static void no_operation_is_linear(void **state) {
-  (void)state;
+static void no_operation_is_linear(void **) {
   enum { N = 200000 };
   te t;
   te_init(&t, 10);
@@ -235,8 +229,7 @@ static void no_operation_is_linear(void **state) {
   TE_END(&t);
 }
 
-static void hash_is_seeded(void **state) {
-  (void)state;
+static void hash_is_seeded(void **) {
   assert_true(ph_hash("abc", 3, 0) != ph_hash("abc", 3, 1));
   assert_true(ph_hash("abc", 3, 5) == ph_hash("abcd", 3, 5));
   assert_true(ph_hash("abc", 3, 5) != ph_hash("abd", 3, 5));

@@ -30,8 +30,7 @@ static void logs_repeated(ph_env *e) {
 }
 
 /* stderr goes to a file meanwhile */
-static void real_log_limits_repeated_lines(void **state) {
-  (void)state;
+static void real_log_limits_repeated_lines(void **) {
   unsetenv("PHUB_LOG");
   ph_env e;
   ph_env_real(&e);
@@ -57,8 +56,7 @@ static void real_log_limits_repeated_lines(void **state) {
   assert_int_equal(lines_with(text, "too detailed"), 0);
 }
 
-static void a_closed_stderr_does_not_kill(void **state) {
-  (void)state;
+static void a_closed_stderr_does_not_kill(void **) {
   pid_t pid = fork();
   assert_true(pid >= 0);
   if (pid == 0) {
@@ -78,8 +76,7 @@ static void a_closed_stderr_does_not_kill(void **state) {
   assert_int_equal(WEXITSTATUS(status), 0);
 }
 
-static void a_reader_that_stopped_is_not_waited_for(void **state) {
-  (void)state;
+static void a_reader_that_stopped_is_not_waited_for(void **) {
   enum { LINES = 2000 }; /* more than a pipe holds */
   static char text[LINES * 128];
   int fds[2], saved = dup(STDERR_FILENO), said = -1;
@@ -130,8 +127,7 @@ static void one_more(ph_env *e) {
   ph_logf(e, PH_LOG_WARN, "there is room again");
 }
 
-static void lines_that_a_full_disk_lacks_are_counted(void **state) {
-  (void)state;
+static void lines_that_a_full_disk_lacks_are_counted(void **) {
   char text[1024];
   log_through("/dev/full", one_more, text, sizeof text);
   assert_non_null(strstr(text, "phub error: 1 lines are missing here\n"));
@@ -144,8 +140,7 @@ static void three_times(ph_env *e) {
   ph_log_rest(ph_now(e) + PH_MS(1100));
 }
 
-static void repeats_are_told_though_nothing_else_is_logged(void **state) {
-  (void)state;
+static void repeats_are_told_though_nothing_else_is_logged(void **) {
   char text[1024];
   log_through("/dev/null", three_times, text, sizeof text);
   assert_int_equal(lines_with(text, "the same"), 2);
@@ -164,8 +159,7 @@ static void quoted(ph_env *e) {
   ph_env_real(e);
 }
 
-static void lines_can_be_json(void **state) {
-  (void)state;
+static void lines_can_be_json(void **) {
   char text[4096];
   log_through("/dev/null", quoted, text, sizeof text);
   assert_non_null(strstr(text, "\",\"level\":\"warn\",\"message\":\"a \\\"b\\\" \\\\ \xc3\xa4 "
@@ -202,8 +196,7 @@ static void to_a_reader(ph_env *e) {
   assert_int_equal(told, 3);
 }
 
-static void a_reader_has_the_lines_until_it_goes(void **state) {
-  (void)state;
+static void a_reader_has_the_lines_until_it_goes(void **) {
   char text[1024];
   log_through("/dev/null", to_a_reader, text, sizeof text);
   assert_int_equal(lines_with(text, "\n"), 3);
@@ -213,8 +206,7 @@ static void a_reader_has_the_lines_until_it_goes(void **state) {
   assert_non_null(strstr(text, "to stderr\n"));
 }
 
-static void the_last_lines_are_kept(void **state) {
-  (void)state;
+static void the_last_lines_are_kept(void **) {
   ph_log_line l;
   ph_env e;
   ph_env_real(&e);

@@ -48,8 +48,7 @@ static uint8_t value_of(size_t i) {
   return (uint8_t)(i % 251 + 1);
 }
 
-static void items_do_not_touch_each_other(void **state) {
-  (void)state;
+static void items_do_not_touch_each_other(void **) {
   te t;
   ph_pool p;
   item items[ITEMS] = {0};
@@ -67,8 +66,7 @@ static void items_do_not_touch_each_other(void **state) {
   TE_END(&t);
 }
 
-static void first_parts_lie_side_by_side(void **state) {
-  (void)state;
+static void first_parts_lie_side_by_side(void **) {
   te t;
   ph_pool p;
   item items[PH_POOL_ITEMS];
@@ -83,8 +81,7 @@ static void first_parts_lie_side_by_side(void **state) {
   TE_END(&t);
 }
 
-static void two_small_ones_share_a_line(void **state) {
-  (void)state;
+static void two_small_ones_share_a_line(void **) {
   enum { HALF = PH_POOL_LINE / 2 };
   te t;
   ph_pool p;
@@ -106,8 +103,7 @@ static void two_small_ones_share_a_line(void **state) {
   TE_END(&t);
 }
 
-static void what_is_not_used_is_freed(void **state) {
-  (void)state;
+static void what_is_not_used_is_freed(void **) {
   te t;
   ph_pool p;
   item items[ITEMS];
@@ -127,8 +123,7 @@ static void what_is_not_used_is_freed(void **state) {
   TE_END(&t);
 }
 
-static void lack_of_memory_changes_nothing(void **state) {
-  (void)state;
+static void lack_of_memory_changes_nothing(void **) {
   te t;
   ph_pool p;
   item items[PH_POOL_ITEMS + 1];

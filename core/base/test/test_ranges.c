@@ -80,21 +80,18 @@ static void random_numbers(uint64_t seed, uint64_t longest, bool memory_fails) {
   end(&w);
 }
 
-static void it_holds_what_was_added(void **state) {
-  (void)state;
+static void it_holds_what_was_added(void **) {
   random_numbers(1, 1, false);
   random_numbers(2, 5, false);
   random_numbers(3, 300, false);
 }
 
-static void without_memory_nothing_changes(void **state) {
-  (void)state;
+static void without_memory_nothing_changes(void **) {
   random_numbers(4, 1, true);
   random_numbers(5, 8, true);
 }
 
-static void the_largest_numbers(void **state) {
-  (void)state;
+static void the_largest_numbers(void **) {
   world w;
   ph_range r;
   begin(&w, 6);
@@ -134,8 +131,7 @@ static double shuffled(uint32_t n) {
   return took;
 }
 
-static void any_order_costs_about_the_same(void **state) {
-  (void)state;
+static void any_order_costs_about_the_same(void **) {
   double few = shuffled(20000), many = shuffled(400000);
   if (many > 100 * few) print_message("%.0f ticks for 20,000, %.0f for 20 times that\n", few, many);
   assert_true(many <= 100 * few);

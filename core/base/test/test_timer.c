@@ -135,13 +135,11 @@ static void run_model(uint64_t seed, bool failing) {
   TE_END(&w.t);
 }
 
-static void agrees_with_a_model(void **state) {
-  (void)state;
+static void agrees_with_a_model(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) run_model(seed, false);
 }
 
-static void agrees_with_a_model_without_memory(void **state) {
-  (void)state;
+static void agrees_with_a_model_without_memory(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) run_model(seed, true);
 }
 
@@ -153,8 +151,7 @@ static void free_itself(ph_timer *timer) {
   freed++;
 }
 
-static void may_be_freed_in_its_callback(void **state) {
-  (void)state;
+static void may_be_freed_in_its_callback(void **) {
   te t;
   te_init(&t, 1);
   ph_timers ts;
@@ -184,8 +181,7 @@ static void note(ph_timer *timer) {
   ph_list_push(&order_of_fire, &PH_CONTAINER(timer, noted, timer)->node);
 }
 
-static void equal_due_times_fire_in_order_of_arming(void **state) {
-  (void)state;
+static void equal_due_times_fire_in_order_of_arming(void **) {
   te t;
   te_init(&t, 1);
   ph_timers ts;

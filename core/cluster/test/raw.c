@@ -14,31 +14,26 @@ static void *on_accept(void *ctx, ph_conn *conn) {
   return c;
 }
 
-static void on_dialled(void *ctx, ph_conn *conn, void *user, int err) {
+static void on_dialled(void *, ph_conn *conn, void *user, int err) {
   raw_conn *c = user;
-  (void)ctx;
   c->conn = err < 0 ? NULL : conn;
   c->open = err >= 0;
 }
 
-static void on_data(void *ctx, ph_conn *conn, void *user, const uint8_t *p, size_t n) {
+static void on_data(void *, ph_conn *, void *user, const uint8_t *p, size_t n) {
   raw_conn *c = user;
-  (void)ctx, (void)conn;
   if (n > sizeof c->got - c->got_n) n = sizeof c->got - c->got_n;
   memcpy(c->got + c->got_n, p, n);
   c->got_n += n;
 }
 
-static void on_close(void *ctx, ph_conn *conn, void *user, int reason) {
+static void on_close(void *, ph_conn *, void *user, int) {
   raw_conn *c = user;
-  (void)ctx, (void)conn, (void)reason;
   c->conn = NULL;
   c->open = false;
 }
 
-static void on_drain(void *ctx, ph_conn *conn, void *user) {
-  (void)ctx, (void)conn, (void)user;
-}
+static void on_drain(void *, ph_conn *, void *) {}
 
 static raw *make(sim *s, int host, bool listens) {
   raw *r = calloc(1, sizeof *r);

@@ -98,8 +98,7 @@ static void forget(model *m, int i, bool renew) {
   meet(m, i, m->node[i]->incarnation + 1);
 }
 
-static void links_are_those_that_were_said(void **state) {
-  (void)state;
+static void links_are_those_that_were_said(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(20); seed += te_stride()) {
     model *m = calloc(1, sizeof *m);
     sim_world(&m->s, seed, 2);
@@ -206,8 +205,7 @@ static double cost(bool chain) {
 }
 
 /* which is what a proven peer can make of a few hundred kilobytes */
-static void a_long_chain_costs_no_more_than_a_wide_star(void **state) {
-  (void)state;
+static void a_long_chain_costs_no_more_than_a_wide_star(void **) {
   double star = cost(false), chain = cost(true);
   if (chain > 20 * star) fail_msg("chain %.0f us, star %.0f us", chain, star);
 }

@@ -15,8 +15,7 @@ static ph__link *link_of(sim *s, int i) {
   return PH_CONTAINER(s->n[i].c->links.next, ph__link, in_all);
 }
 
-static void messages_arrive_whole_and_in_order(void **state) {
-  (void)state;
+static void messages_arrive_whole_and_in_order(void **) {
   for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
     pair(&s, seed);
@@ -37,8 +36,7 @@ static void messages_arrive_whole_and_in_order(void **state) {
   }
 }
 
-static void sizes_at_the_edges(void **state) {
-  (void)state;
+static void sizes_at_the_edges(void **) {
   sim s;
   pair(&s, 1);
   static uint8_t bytes[3 * PH_FRAGMENT + 1];
@@ -69,8 +67,7 @@ static void sizes_at_the_edges(void **state) {
 }
 
 /* A receiver that consumes nothing stops the sender at the window; the link lives on. */
-static void window_stops_the_sender(void **state) {
-  (void)state;
+static void window_stops_the_sender(void **) {
   sim s;
   sim_init(&s, 2);
   s.cfg.window = 256 * KIB;
@@ -101,8 +98,7 @@ static void window_stops_the_sender(void **state) {
 }
 
 /* Consuming a little at a time neither starves the sender nor grants more than was consumed. */
-static void credit_is_exact(void **state) {
-  (void)state;
+static void credit_is_exact(void **) {
   sim s;
   sim_init(&s, 3);
   s.cfg.window = 100 * KIB;
@@ -141,8 +137,7 @@ static void credit_is_exact(void **state) {
 }
 
 /* Larger than the window, with heartbeats on time on a slow line. */
-static void big_message_does_not_delay_heartbeats(void **state) {
-  (void)state;
+static void big_message_does_not_delay_heartbeats(void **) {
   sim s;
   sim_init(&s, 4);
   for (int i = 0; i < 2; i++) sim_add(&s);
@@ -174,8 +169,7 @@ static void big_message_does_not_delay_heartbeats(void **state) {
 }
 
 /* One large message after the other, none consumed: two are held, not all. */
-static void many_big_messages_are_bounded(void **state) {
-  (void)state;
+static void many_big_messages_are_bounded(void **) {
   sim s;
   sim_init(&s, 5);
   s.cfg.window = 256 * KIB;
@@ -197,8 +191,7 @@ static void many_big_messages_are_bounded(void **state) {
 }
 
 /* A sender that ignores its credit. */
-static void overrun_closes_the_link(void **state) {
-  (void)state;
+static void overrun_closes_the_link(void **) {
   sim s;
   sim_init(&s, 6);
   s.cfg.window = 256 * KIB;
@@ -218,8 +211,7 @@ static void overrun_closes_the_link(void **state) {
 }
 
 /* The first message is there with the WELCOME, in one piece. */
-static void data_right_behind_the_welcome(void **state) {
-  (void)state;
+static void data_right_behind_the_welcome(void **) {
   for (uint64_t seed = 0; seed < 30; seed += te_stride()) {
     sim s;
     sim_init(&s, seed);
@@ -237,8 +229,7 @@ static void data_right_behind_the_welcome(void **state) {
 }
 
 /* What was handed on before a reset gives no credit on the link after it. */
-static void late_consumption_after_a_reset(void **state) {
-  (void)state;
+static void late_consumption_after_a_reset(void **) {
   sim s;
   sim_init(&s, 7);
   s.cfg.window = 256 * KIB;
@@ -278,8 +269,7 @@ static bool nobody_sees_anyone(sim *s) {
   return sim_ups(s, 0) == 0 && sim_ups(s, 1) == 0;
 }
 
-static void xoff_ends_with_the_peer(void **state) {
-  (void)state;
+static void xoff_ends_with_the_peer(void **) {
   sim s;
   pair(&s, 11);
   s.n[1].hold = true;
@@ -300,8 +290,7 @@ static void xoff_ends_with_the_peer(void **state) {
 }
 
 /* All frames of a turn leave in one write, and a full socket is not filled further. */
-static void socket_is_not_overfilled(void **state) {
-  (void)state;
+static void socket_is_not_overfilled(void **) {
   sim s;
   sim_init(&s, 8);
   s.cfg.window = 64 * MIB;
@@ -322,8 +311,7 @@ static void socket_is_not_overfilled(void **state) {
 }
 
 /* A peer that asks and asks without ever reading is cut off. */
-static void answers_do_not_pile_up(void **state) {
-  (void)state;
+static void answers_do_not_pile_up(void **) {
   sim s;
   pair(&s, 9);
   ph_memnet_cut(s.net, 0, 1); /* what n0 answers gets stuck */
@@ -340,8 +328,7 @@ static void answers_do_not_pile_up(void **state) {
 }
 
 /* A link at rest keeps no large buffers. */
-static void idle_links_are_small(void **state) {
-  (void)state;
+static void idle_links_are_small(void **) {
   sim s;
   pair(&s, 10);
   sim_ms(&s, 3000);
@@ -358,8 +345,7 @@ static void idle_links_are_small(void **state) {
 
 /* A peer that neither reads nor grants while this side answers it: what waits is bounded, and both
  * sides hear that it was lost. */
-static void a_queue_is_bounded(void **state) {
-  (void)state;
+static void a_queue_is_bounded(void **) {
   sim s;
   sim_init(&s, 21);
   s.cfg.max_queue = 3 * MIB;

@@ -11,8 +11,7 @@ static int connected_with(sim *s, int i, uint64_t request) {
 
 /* ---- refusals ---- */
 
-static void wrong_cookie(void **state) {
-  (void)state;
+static void wrong_cookie(void **) {
   sim s;
   sim_init(&s, 1);
   sim_add(&s);
@@ -36,8 +35,7 @@ static void wrong_cookie(void **state) {
   sim_end(&s);
 }
 
-static void empty_cookies_agree(void **state) {
-  (void)state;
+static void empty_cookies_agree(void **) {
   sim s;
   sim_init(&s, 2);
   for (int i = 0; i < 2; i++) {
@@ -56,8 +54,7 @@ static void empty_cookies_agree(void **state) {
 
 /* All are started again with both cookies, one after the other, then with the new one alone: each
  * finds all others, whoever dials. */
-static void cookie_changes_node_by_node(void **state) {
-  (void)state;
+static void cookie_changes_node_by_node(void **) {
   static const ph_cookie old = {"old", 3};
   for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
@@ -83,8 +80,7 @@ static void cookie_changes_node_by_node(void **state) {
   }
 }
 
-static void name_conflict(void **state) {
-  (void)state;
+static void name_conflict(void **) {
   sim s;
   sim_init(&s, 3);
   for (int i = 0; i < 2; i++) sim_add(&s);
@@ -114,8 +110,7 @@ static void name_conflict(void **state) {
   sim_end(&s);
 }
 
-static void connect_tells_why(void **state) {
-  (void)state;
+static void connect_tells_why(void **) {
   sim s;
   sim_init(&s, 4);
   for (int i = 0; i < 2; i++) sim_add(&s);
@@ -143,8 +138,7 @@ static void connect_tells_why(void **state) {
 }
 
 /* A server of another version says so; one that speaks another protocol just closes. */
-static void another_version(void **state) {
-  (void)state;
+static void another_version(void **) {
   sim s;
   sim_init(&s, 5);
   sim_add(&s);
@@ -210,16 +204,14 @@ static void expect_too_old(bool is_0_9) {
   free(r);
 }
 
-static void a_node_that_is_too_old_is_refused_and_logged_once(void **state) {
-  (void)state;
+static void a_node_that_is_too_old_is_refused_and_logged_once(void **) {
   expect_too_old(false);
   expect_too_old(true);
 }
 
 /* ---- strangers ---- */
 
-static void stranger_has_five_seconds(void **state) {
-  (void)state;
+static void stranger_has_five_seconds(void **) {
   sim s;
   sim_init(&s, 6);
   sim_add(&s);
@@ -241,8 +233,7 @@ static void stranger_has_five_seconds(void **state) {
   free(r);
 }
 
-static void oldest_stranger_goes(void **state) {
-  (void)state;
+static void oldest_stranger_goes(void **) {
   sim s;
   sim_init(&s, 7);
   sim_add(&s);
@@ -261,8 +252,7 @@ static void oldest_stranger_goes(void **state) {
   free(r);
 }
 
-static void garbage_before_proof(void **state) {
-  (void)state;
+static void garbage_before_proof(void **) {
   for (uint64_t seed = 0; seed < 300; seed += te_stride()) {
     sim s;
     sim_init(&s, seed);
@@ -296,8 +286,7 @@ static void garbage_before_proof(void **state) {
   }
 }
 
-static void giant_length(void **state) {
-  (void)state;
+static void giant_length(void **) {
   sim s;
   sim_init(&s, 8);
   sim_add(&s);
@@ -316,8 +305,7 @@ static void giant_length(void **state) {
 }
 
 /* A right HELLO and a wrong proof. */
-static void forged_proof(void **state) {
-  (void)state;
+static void forged_proof(void **) {
   sim s;
   sim_init(&s, 9);
   sim_add(&s);
@@ -400,8 +388,7 @@ static void wrong_fields(ph_buf *b, te *t, uint32_t type) {
   }
 }
 
-static void every_control_type_with_wrong_fields(void **state) {
-  (void)state;
+static void every_control_type_with_wrong_fields(void **) {
   for (uint64_t seed = 0; seed < 400; seed += te_stride()) {
     sim s;
     pair(&s, seed);
@@ -424,8 +411,7 @@ static void every_control_type_with_wrong_fields(void **state) {
   }
 }
 
-static void each_of_these_closes_the_link(void **state) {
-  (void)state;
+static void each_of_these_closes_the_link(void **) {
   static const uint8_t bad[][16] = {
       /* length, then the payload */
       {1, 0xc0},                                 /* no array */
@@ -478,8 +464,7 @@ static void say_state(sim *s, const char *name, uint64_t incarnation, uint64_t n
 }
 
 /* nobody has been replaced by what cannot be */
-static void no_incarnation_is_so_late(void **state) {
-  (void)state;
+static void no_incarnation_is_so_late(void **) {
   static const uint64_t late[] = {UINT64_MAX, UINT64_C(1) << 63, PH__INCARNATION_MAX + 1};
   for (size_t i = 0; i < 2 * sizeof late / sizeof *late; i++) {
     sim s;
@@ -494,8 +479,7 @@ static void no_incarnation_is_so_late(void **state) {
 }
 
 /* who goes on from a number that others have of it must have some left */
-static void no_number_is_the_last(void **state) {
-  (void)state;
+static void no_number_is_the_last(void **) {
   static const uint64_t last[] = {UINT64_MAX - 1, UINT64_MAX / 2, UINT64_C(1) << 62,
                                   UINT64_C(1) << 61, 1000};
   for (size_t i = 0; i < sizeof last / sizeof *last; i++) {
@@ -514,8 +498,7 @@ static void no_number_is_the_last(void **state) {
   }
 }
 
-static void unknown_types_and_more_fields_are_skipped(void **state) {
-  (void)state;
+static void unknown_types_and_more_fields_are_skipped(void **) {
   sim s;
   pair(&s, 10);
   const uint8_t unknown[] = {0x93, 31, 0xc0, 0x81, 1, 2};
@@ -530,8 +513,7 @@ static void unknown_types_and_more_fields_are_skipped(void **state) {
   sim_end(&s);
 }
 
-static void too_large_a_frame(void **state) {
-  (void)state;
+static void too_large_a_frame(void **) {
   sim s;
   pair(&s, 15);
   static uint8_t bytes[PH_FRAGMENT + 1];
@@ -543,8 +525,7 @@ static void too_large_a_frame(void **state) {
 }
 
 /* Whoever is not proven cannot end redialling by saying that nobody is wanted here. */
-static void stranger_cannot_stop_redialling(void **state) {
-  (void)state;
+static void stranger_cannot_stop_redialling(void **) {
   sim s;
   pair(&s, 16);
   sim_crash(&s, 1);
@@ -570,8 +551,7 @@ static void stranger_cannot_stop_redialling(void **state) {
 }
 
 /* A link that breaks each time it is made is not made again without a pause. */
-static void flapping_is_slowed(void **state) {
-  (void)state;
+static void flapping_is_slowed(void **) {
   sim s;
   pair(&s, 11);
   for (int i = 0; i < 10000; i++) {
@@ -586,8 +566,7 @@ static void flapping_is_slowed(void **state) {
 /* ---- without memory ---- */
 
 /* The n-th allocation of one node fails, for every n, from its birth to its first frames. */
-static void every_allocation_fails_once(void **state) {
-  (void)state;
+static void every_allocation_fails_once(void **) {
   for (int who = 0; who < 2; who++) {
     bool tripped = true;
     for (long n = 1; tripped; n++) {
@@ -629,8 +608,7 @@ static void every_allocation_fails_once(void **state) {
   }
 }
 
-static void no_memory_for_a_while(void **state) {
-  (void)state;
+static void no_memory_for_a_while(void **) {
   for (long n = 1; n < 40; n++) {
     sim s;
     pair(&s, 13);
@@ -644,8 +622,7 @@ static void no_memory_for_a_while(void **state) {
   }
 }
 
-static void bad_configurations(void **state) {
-  (void)state;
+static void bad_configurations(void **) {
   sim s;
   sim_init(&s, 14);
   int i = sim_host(&s);

@@ -44,8 +44,7 @@ static void nobody_has_noticed(sim *s) {
   }
 }
 
-static void it_talks_with_one_node_and_no_other_hears_of_it(void **state) {
-  (void)state;
+static void it_talks_with_one_node_and_no_other_hears_of_it(void **) {
   sim s;
   ask_one(&s, 1);
   assert_int_equal(sim_ups(&s, ASKER), 1);
@@ -68,8 +67,7 @@ static void it_talks_with_one_node_and_no_other_hears_of_it(void **state) {
   sim_end(&s);
 }
 
-static void it_leaves_nothing_behind(void **state) {
-  (void)state;
+static void it_leaves_nothing_behind(void **) {
   for (int how = 0; how < 3; how++) {
     sim s;
     ask_one(&s, 2);
@@ -86,8 +84,7 @@ static void it_leaves_nothing_behind(void **state) {
   }
 }
 
-static void it_hears_that_the_node_is_gone_and_may_come_again(void **state) {
-  (void)state;
+static void it_hears_that_the_node_is_gone_and_may_come_again(void **) {
   sim s;
   ask_one(&s, 3);
   sim_crash(&s, 0);
@@ -101,8 +98,7 @@ static void it_hears_that_the_node_is_gone_and_may_come_again(void **state) {
   sim_end(&s);
 }
 
-static void it_takes_no_name_from_a_member(void **state) {
-  (void)state;
+static void it_takes_no_name_from_a_member(void **) {
   sim s;
   sim_world(&s, 4, ASKER);
   for (int k = 0; k < 2; k++) { /* of the one that it asks, and of another */
@@ -115,8 +111,7 @@ static void it_takes_no_name_from_a_member(void **state) {
   sim_end(&s);
 }
 
-static void a_member_takes_no_name_from_it(void **state) {
-  (void)state;
+static void a_member_takes_no_name_from_it(void **) {
   sim s;
   ask_one(&s, 5);
   int i = sim_host(&s);
@@ -131,8 +126,7 @@ static void a_member_takes_no_name_from_it(void **state) {
 
 /* n1 starts again with a clock that was set back. As no member knows it yet, it can still take a
  * later incarnation. */
-static void to_be_asked_is_not_to_be_known(void **state) {
-  (void)state;
+static void to_be_asked_is_not_to_be_known(void **) {
   sim s;
   sim_world(&s, 8, 2);
   sim_ms(&s, 2000);
@@ -152,8 +146,7 @@ static void to_be_asked_is_not_to_be_known(void **state) {
   sim_end(&s);
 }
 
-static void memory_may_be_lacking(void **state) {
-  (void)state;
+static void memory_may_be_lacking(void **) {
   bool tripped = true;
   for (long n = 1; tripped; n++) {
     sim s;

@@ -3,8 +3,7 @@
 #include "base/test/violation.h"
 #include "sim.h"
 
-static void damage_is_noticed(void **state) {
-  (void)state;
+static void damage_is_noticed(void **) {
   sim s;
   sim_world(&s, 1, 3);
   ph_cluster *c = s.n[0].c;

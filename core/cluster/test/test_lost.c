@@ -35,8 +35,7 @@ static void heals(sim *s) {
 }
 
 /* n2 is cut off for so long that it is down, then n3 and n4 join, then n0 and n1 leave. */
-static void newcomers_are_told(void **state) {
-  (void)state;
+static void newcomers_are_told(void **) {
   sim s;
   sim_world(&s, 1, 3);
   cut_off(&s, LOST, true);
@@ -56,8 +55,7 @@ static void newcomers_are_told(void **state) {
 }
 
 /* n3 comes when nobody has noticed yet: it knows n2 by what n0 said of its links. */
-static void newcomers_see_a_member_go(void **state) {
-  (void)state;
+static void newcomers_see_a_member_go(void **) {
   sim s;
   sim_world(&s, 2, 3);
   cut_off(&s, LOST, true);
@@ -73,8 +71,7 @@ static void newcomers_see_a_member_go(void **state) {
   sim_end(&s);
 }
 
-static void newcomers_tell_the_next(void **state) {
-  (void)state;
+static void newcomers_tell_the_next(void **) {
   sim s;
   sim_world(&s, 3, 3);
   cut_off(&s, LOST, true);
@@ -91,8 +88,7 @@ static void newcomers_tell_the_next(void **state) {
 }
 
 /* n3 is told, and as n2 is cut off from n0 alone it finds it: that is no reason to end anything. */
-static void a_told_node_that_is_found(void **state) {
-  (void)state;
+static void a_told_node_that_is_found(void **) {
   sim s;
   sim_world(&s, 4, 3);
   leave(&s, 1);
@@ -117,8 +113,7 @@ static bool nobody_is_told(sim *s) {
 }
 
 /* Of those that are dead for good no word is left after a day, however often it is told. */
-static void word_lasts_a_day(void **state) {
-  (void)state;
+static void word_lasts_a_day(void **) {
   sim s;
   sim_world(&s, 5, 3);
   sim_pause(&s, LOST, true);
@@ -140,8 +135,7 @@ static void word_lasts_a_day(void **state) {
 }
 
 /* One that has gone for good is not sought, and no word of it begins the search again. */
-static void a_forgotten_node_is_not_sought(void **state) {
-  (void)state;
+static void a_forgotten_node_is_not_sought(void **) {
   sim s;
   sim_world(&s, 7, 3);
   cut_off(&s, LOST, true);
@@ -163,8 +157,7 @@ static void a_forgotten_node_is_not_sought(void **state) {
 
 /* n1 says of node upon node that it is lost; n0 goes on looking for n2, which it has lost itself.
  */
-static void talk_is_bounded(void **state) {
-  (void)state;
+static void talk_is_bounded(void **) {
   sim s;
   sim_world(&s, 6, 3);
   cut_off(&s, LOST, true);
@@ -263,8 +256,7 @@ static void something(town *x) {
 }
 
 /* Whoever came has met one that knew n0, or was told of it: so all find it at last. */
-static void all_find_who_stays(void **state) {
-  (void)state;
+static void all_find_who_stays(void **) {
   for (uint64_t seed = 0; seed < te_seeds(150); seed++) {
     town x = {.names = 0};
     sim_world(&x.s, seed, HOSTS);
@@ -296,8 +288,7 @@ static size_t held_after(sim *s, int from, int to, bool leaves) {
   return s->n[0].te.bytes;
 }
 
-static void names_that_come_and_go_leave_nothing(void **state) {
-  (void)state;
+static void names_that_come_and_go_leave_nothing(void **) {
   for (int leaves = 0; leaves < 2; leaves++) {
     sim s;
     sim_world(&s, 8, 3);
@@ -313,8 +304,7 @@ static bool newcomer_knows(sim *s) {
   return node && node->by_word && node->target;
 }
 
-static void told_without_memory(void **state) {
-  (void)state;
+static void told_without_memory(void **) {
   bool tripped = true;
   for (long n = 1; tripped; n++) {
     sim s;
@@ -338,8 +328,7 @@ static void told_without_memory(void **state) {
 }
 
 /* A name that is not found on this host is dialled at its last address. */
-static void a_name_is_not_answered_by_the_next_node_at_its_address(void **state) {
-  (void)state;
+static void a_name_is_not_answered_by_the_next_node_at_its_address(void **) {
   sim s;
   sim_world(&s, 1, 2);
   leave(&s, 1);
@@ -365,8 +354,7 @@ static bool zero_sees_one(sim *s) {
 }
 
 /* A newcomer reunites the nodes. They must not depend on it until their next regular dials. */
-static void a_node_that_returns_through_a_relay_is_dialled_at_once(void **state) {
-  (void)state;
+static void a_node_that_returns_through_a_relay_is_dialled_at_once(void **) {
   for (uint64_t seed = 0; seed < 20; seed++) {
     sim s;
     sim_world(&s, seed, 2);
@@ -388,8 +376,7 @@ static void a_node_that_returns_through_a_relay_is_dialled_at_once(void **state)
 }
 
 /* The direct path works again, which neither end has noticed when their relay crashes. */
-static void a_node_that_is_lost_with_its_relay_is_dialled_at_once(void **state) {
-  (void)state;
+static void a_node_that_is_lost_with_its_relay_is_dialled_at_once(void **) {
   for (uint64_t seed = 0; seed < 20; seed++) {
     sim s;
     sim_world(&s, seed, 3);

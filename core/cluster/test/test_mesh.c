@@ -4,8 +4,7 @@
 
 /* ---- joining ---- */
 
-static void three_from_one_known_peer(void **state) {
-  (void)state;
+static void three_from_one_known_peer(void **) {
   sim s;
   sim_init(&s, 1);
   for (int i = 0; i < 3; i++) sim_add(&s);
@@ -24,8 +23,7 @@ static void three_from_one_known_peer(void **state) {
   sim_end(&s);
 }
 
-static void chain_forms_a_mesh(void **state) {
-  (void)state;
+static void chain_forms_a_mesh(void **) {
   sim s;
   sim_init(&s, 2);
   for (int i = 0; i < 7; i++) sim_add(&s);
@@ -45,8 +43,7 @@ static int ups_when_connected(sim *s, int i, uint64_t request) {
 }
 
 /* Once `connect` has succeeded, each node in the view of the peer can be reached. */
-static void connected_to_all(void **state) {
-  (void)state;
+static void connected_to_all(void **) {
   for (uint64_t seed = 0; seed < 50; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, 5);
@@ -61,8 +58,7 @@ static void connected_to_all(void **state) {
 }
 
 /* One that the peer still has in view, and that is dead, holds the caller up for its time alone. */
-static void connected_beside_a_dead_one(void **state) {
-  (void)state;
+static void connected_beside_a_dead_one(void **) {
   sim s;
   sim_world(&s, 8, 3);
   sim_pause(&s, 2, true);
@@ -75,8 +71,7 @@ static void connected_beside_a_dead_one(void **state) {
   sim_end(&s);
 }
 
-static void joins_by_name(void **state) {
-  (void)state;
+static void joins_by_name(void **) {
   sim s;
   sim_init(&s, 3);
   for (int i = 0; i < 2; i++) sim_add(&s);
@@ -85,8 +80,7 @@ static void joins_by_name(void **state) {
   sim_end(&s);
 }
 
-static void join_waits_for_the_peer(void **state) {
-  (void)state;
+static void join_waits_for_the_peer(void **) {
   sim s;
   sim_init(&s, 4);
   sim_add(&s);
@@ -99,8 +93,7 @@ static void join_waits_for_the_peer(void **state) {
 }
 
 /* within the usual `join_wait`, after which hubs begin alone */
-static void a_peer_that_comes_late_is_met_soon(void **state) {
-  (void)state;
+static void a_peer_that_comes_late_is_met_soon(void **) {
   for (uint64_t late = 100; late <= 2000; late += 100) {
     sim s;
     sim_init(&s, late);
@@ -113,8 +106,7 @@ static void a_peer_that_comes_late_is_met_soon(void **state) {
   }
 }
 
-static void join_of_oneself_rests(void **state) {
-  (void)state;
+static void join_of_oneself_rests(void **) {
   sim s;
   sim_init(&s, 5);
   s.cfg.advertise = "mem:0:7"; /* so that only the handshake can tell */
@@ -132,8 +124,7 @@ static void join_of_oneself_rests(void **state) {
 }
 
 /* Each node is told to join a name that leads to all of them, itself among them. */
-static void one_name_leads_to_all(void **state) {
-  (void)state;
+static void one_name_leads_to_all(void **) {
   static const int hosts[] = {0, 1, 2, 3, 4};
   for (uint64_t seed = 0; seed < 100; seed += te_stride()) {
     sim s;
@@ -152,8 +143,7 @@ static void one_name_leads_to_all(void **state) {
 }
 
 /* The seed is started again, knows nobody, and the others have been told that it left. */
-static void a_seed_that_returns(void **state) {
-  (void)state;
+static void a_seed_that_returns(void **) {
   sim s;
   sim_init(&s, 11);
   for (int i = 0; i < 3; i++) sim_add(&s);
@@ -172,8 +162,7 @@ static void a_seed_that_returns(void **state) {
 }
 
 /* However it has gone, for however long, and whether `join` has its address or a name in DNS. */
-static void a_seed_that_returns_is_dialled_within_two_seconds(void **state) {
-  (void)state;
+static void a_seed_that_returns_is_dialled_within_two_seconds(void **) {
   enum { CRASHES, LEAVES, IS_CUT_OFF, WAYS };
   for (int round = 0; round < 2 * WAYS * 12; round++) {
     sim s;
@@ -198,8 +187,7 @@ static void a_seed_that_returns_is_dialled_within_two_seconds(void **state) {
 }
 
 /* Its name in DNS leads to another host by then. */
-static void a_seed_that_moves(void **state) {
-  (void)state;
+static void a_seed_that_moves(void **) {
   sim s;
   int at = 0;
   sim_init(&s, 12);
@@ -218,8 +206,7 @@ static void a_seed_that_moves(void **state) {
   sim_end(&s);
 }
 
-static void join_leaves_the_disconnected_alone(void **state) {
-  (void)state;
+static void join_leaves_the_disconnected_alone(void **) {
   sim s;
   sim_init(&s, 13);
   for (int i = 0; i < 2; i++) sim_add(&s);
@@ -247,8 +234,7 @@ static bool both_reset(sim *s) {
   return sim_told(s, 0, PH_EV_LINK_RESET, NULL) == 1 && sim_told(s, 1, PH_EV_LINK_RESET, NULL) == 1;
 }
 
-static void break_resets_the_link(void **state) {
-  (void)state;
+static void break_resets_the_link(void **) {
   for (uint64_t seed = 0; seed < 50; seed += te_stride()) {
     sim s;
     pair(&s, seed);
@@ -271,8 +257,7 @@ static bool zero_sees_nobody(sim *s) {
   return sim_ups(s, 0) == 0;
 }
 
-static void crash_is_down_at_once(void **state) {
-  (void)state;
+static void crash_is_down_at_once(void **) {
   sim s;
   pair(&s, 6);
   sim_crash(&s, 1);
@@ -286,8 +271,7 @@ static void crash_is_down_at_once(void **state) {
 }
 
 /* The stopped node does not say that it has lost its link to the dead one, too. */
-static void crash_is_down_beside_a_stopped_node(void **state) {
-  (void)state;
+static void crash_is_down_beside_a_stopped_node(void **) {
   for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, 4);
@@ -308,8 +292,7 @@ static void crash_is_down_beside_a_stopped_node(void **state) {
   }
 }
 
-static void what_was_said_before_a_crash_arrives(void **state) {
-  (void)state;
+static void what_was_said_before_a_crash_arrives(void **) {
   for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, 3);
@@ -320,14 +303,12 @@ static void what_was_said_before_a_crash_arrives(void **state) {
 
 static raw *dying;
 
-static bool dying_was_dialled(sim *s) {
-  (void)s;
+static bool dying_was_dialled(sim *) {
   return raw_open(dying) > 0;
 }
 
 /* The system still accepts for a process that is being killed: the first try only finds an end. */
-static void crash_that_still_accepts_is_down_soon(void **state) {
-  (void)state;
+static void crash_that_still_accepts_is_down_soon(void **) {
   sim s;
   pair(&s, 8);
   sim_ms(&s, 20000);
@@ -346,8 +327,7 @@ static bool zero_sees_the_heir(sim *s) {
 
 /* The system gives the port of a dead node to another one, which dies too: both are to be dialled
  * at one address. */
-static void crash_at_an_inherited_address_is_down_at_once(void **state) {
-  (void)state;
+static void crash_at_an_inherited_address_is_down_at_once(void **) {
   for (uint64_t lasted = 1; lasted < 2000; lasted *= 2) {
     sim s;
     pair(&s, lasted);
@@ -367,8 +347,7 @@ static void crash_at_an_inherited_address_is_down_at_once(void **state) {
 }
 
 /* A program that is restarted and dies soon, again and again: its links did not flap. */
-static void crashes_in_a_row_are_down_at_once(void **state) {
-  (void)state;
+static void crashes_in_a_row_are_down_at_once(void **) {
   sim s;
   pair(&s, 9);
   for (uint64_t incarnation = 200; incarnation < 206; incarnation++) {
@@ -382,8 +361,7 @@ static void crashes_in_a_row_are_down_at_once(void **state) {
   sim_end(&s);
 }
 
-static void restart_before_anyone_noticed(void **state) {
-  (void)state;
+static void restart_before_anyone_noticed(void **) {
   sim s;
   pair(&s, 7);
   sim_crash(&s, 1);
@@ -399,8 +377,7 @@ static void restart_before_anyone_noticed(void **state) {
 }
 
 /* The host is gone without a word, its successor has another address. */
-static void newer_incarnation_wins_over_a_dead_link(void **state) {
-  (void)state;
+static void newer_incarnation_wins_over_a_dead_link(void **) {
   sim s;
   pair(&s, 8);
   sim_ms(&s, 2000);
@@ -422,8 +399,7 @@ static bool nobody_sees_anyone(sim *s) {
   return sim_ups(s, 0) == 0 && sim_ups(s, 1) == 0;
 }
 
-static void cut_both_ways(void **state) {
-  (void)state;
+static void cut_both_ways(void **) {
   sim s;
   pair(&s, 9);
   sim_ms(&s, 3000);
@@ -442,8 +418,7 @@ static void cut_both_ways(void **state) {
   sim_end(&s);
 }
 
-static void cut_one_way(void **state) {
-  (void)state;
+static void cut_one_way(void **) {
   sim s;
   pair(&s, 10);
   ph_memnet_cut(s.net, 0, 1);
@@ -455,8 +430,7 @@ static void cut_one_way(void **state) {
   sim_end(&s);
 }
 
-static void short_cut_is_not_noticed(void **state) {
-  (void)state;
+static void short_cut_is_not_noticed(void **) {
   sim s;
   pair(&s, 11);
   sim_ms(&s, 3000);
@@ -474,8 +448,7 @@ static bool zero_sees_one(sim *s) {
   return sim_ups(s, 0) == 1;
 }
 
-static void paused_host(void **state) {
-  (void)state;
+static void paused_host(void **) {
   sim s;
   pair(&s, 12);
   sim_ms(&s, 3000);
@@ -492,8 +465,7 @@ static void paused_host(void **state) {
   sim_end(&s);
 }
 
-static void pause_below_the_timeout(void **state) {
-  (void)state;
+static void pause_below_the_timeout(void **) {
   sim s;
   pair(&s, 13);
   sim_ms(&s, 3000);
@@ -506,8 +478,7 @@ static void pause_below_the_timeout(void **state) {
 }
 
 /* Both were stopped, for longer than the timeout: neither may judge the other by the clock. */
-static void both_paused(void **state) {
-  (void)state;
+static void both_paused(void **) {
   sim s;
   pair(&s, 14);
   sim_ms(&s, 3000);
@@ -522,8 +493,7 @@ static void both_paused(void **state) {
   sim_end(&s);
 }
 
-static void stalled_machine_is_down(void **state) {
-  (void)state;
+static void stalled_machine_is_down(void **) {
   sim s;
   pair(&s, 15);
   s.n[1].frozen = true;
@@ -559,8 +529,7 @@ static bool two_has_left(sim *s) {
   return ph_cluster_left(s->n[2].c);
 }
 
-static void leave_is_not_redialled(void **state) {
-  (void)state;
+static void leave_is_not_redialled(void **) {
   sim s;
   three(&s, 16);
   assert_int_equal(sim_send(&s, 2, "n0@sim", "last", 4), 0);
@@ -592,8 +561,7 @@ static void leave_is_not_redialled(void **state) {
 }
 
 /* What is queued beyond the credit is sent before the node is gone. */
-static void leave_flushes(void **state) {
-  (void)state;
+static void leave_flushes(void **) {
   sim s;
   three(&s, 17);
   size_t n = 20 * 1024 * 1024;
@@ -606,8 +574,7 @@ static void leave_flushes(void **state) {
   sim_end(&s);
 }
 
-static void leave_does_not_wait_for_ever(void **state) {
-  (void)state;
+static void leave_does_not_wait_for_ever(void **) {
   sim s;
   three(&s, 18);
   sim_cut(&s, 1, 2, true);
@@ -617,8 +584,7 @@ static void leave_does_not_wait_for_ever(void **state) {
 }
 
 /* It reads that the other one has left, and what that one has said before, once it goes on. */
-static void leave_does_not_wait_for_a_stopped_node(void **state) {
-  (void)state;
+static void leave_does_not_wait_for_a_stopped_node(void **) {
   sim s;
   three(&s, 20);
   sim_pause(&s, 1, true);
@@ -634,8 +600,7 @@ static void leave_does_not_wait_for_a_stopped_node(void **state) {
   sim_end(&s);
 }
 
-static void disconnect_holds_until_someone_connects(void **state) {
-  (void)state;
+static void disconnect_holds_until_someone_connects(void **) {
   sim s;
   three(&s, 19);
   assert_int_equal(sim_command(&s, 1, PH_CMD_DISCONNECT, 0, 0, "n2@sim", 6), 0);
@@ -656,8 +621,7 @@ static void disconnect_holds_until_someone_connects(void **state) {
 }
 
 /* The word of it was lost with the link: the dial that follows is told. */
-static void disconnect_while_the_link_is_down(void **state) {
-  (void)state;
+static void disconnect_while_the_link_is_down(void **) {
   sim s;
   pair(&s, 20);
   sim_cut(&s, 0, 1, true);
@@ -672,8 +636,7 @@ static void disconnect_while_the_link_is_down(void **state) {
   sim_end(&s);
 }
 
-static void join_does_not_undo_a_disconnect_that_it_missed(void **state) {
-  (void)state;
+static void join_does_not_undo_a_disconnect_that_it_missed(void **) {
   sim s;
   sim_init(&s, 21);
   for (int i = 0; i < 2; i++) sim_add(&s);
@@ -737,8 +700,7 @@ static bool dial_has_skipped(sim *s) {
 
 /* The dials of a join entry skip a disconnected node. One of them may be under way.
  * The entry leads to that node alone, or also to a host without a node. */
-static void connect_is_not_answered_by_a_dial_that_skips_the_node(void **state) {
-  (void)state;
+static void connect_is_not_answered_by_a_dial_that_skips_the_node(void **) {
   static const int hosts[] = {1, 2};
   for (int count = 1; count <= 2; count++) {
     sim s;
@@ -760,8 +722,7 @@ static void connect_is_not_answered_by_a_dial_that_skips_the_node(void **state) 
 }
 
 /* A node also dials automatically: its join entries, and the members that it has no link to. */
-static void connect_ends_a_disconnect_beside_other_dials(void **state) {
-  (void)state;
+static void connect_ends_a_disconnect_beside_other_dials(void **) {
   for (uint64_t seed = 1; seed <= HEALED_SEEDS; seed += te_stride()) {
     sim s;
     random_mesh(&s, seed);
@@ -782,8 +743,7 @@ static void connect_ends_a_disconnect_beside_other_dials(void **state) {
 }
 
 /* A mesh with one pair missing completes when that pair can meet. */
-static void hearsay_completes_the_mesh(void **state) {
-  (void)state;
+static void hearsay_completes_the_mesh(void **) {
   sim s;
   sim_init(&s, 21);
   for (int i = 0; i < 3; i++) sim_add(&s);

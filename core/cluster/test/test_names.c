@@ -34,8 +34,7 @@ static void again_in(sim *s, int i, uint64_t ms) {
   sim_end(s);
 }
 
-static void joins_with_its_clock_set_back(void **state) {
-  (void)state;
+static void joins_with_its_clock_set_back(void **) {
   for (int later = 0; later < 2; later++) { /* at once, or long after all know that it is down */
     sim s;
     pair(&s, 1);
@@ -52,8 +51,7 @@ static void joins_with_its_clock_set_back(void **state) {
 }
 
 /* It joins nobody: those that lost it dial it. */
-static void is_found_with_its_clock_set_back(void **state) {
-  (void)state;
+static void is_found_with_its_clock_set_back(void **) {
   sim s;
   pair(&s, 2);
   sim_crash(&s, 1);
@@ -62,8 +60,7 @@ static void is_found_with_its_clock_set_back(void **state) {
 }
 
 /* The host is gone without a word, its successor has another address. */
-static void comes_from_elsewhere_with_its_clock_set_back(void **state) {
-  (void)state;
+static void comes_from_elsewhere_with_its_clock_set_back(void **) {
   sim s;
   pair(&s, 3);
   sim_pause(&s, 1, true);
@@ -82,8 +79,7 @@ static void comes_from_elsewhere_with_its_clock_set_back(void **state) {
   sim_end(&s);
 }
 
-static void older_namesake_of_a_live_node_stays_out(void **state) {
-  (void)state;
+static void older_namesake_of_a_live_node_stays_out(void **) {
   sim s;
   pair(&s, 4);
   int other = sim_host(&s);
@@ -100,8 +96,7 @@ static void older_namesake_of_a_live_node_stays_out(void **state) {
 }
 
 /* Who was known takes no other incarnation, though its successor is gone too. */
-static void known_node_is_replaced_for_good(void **state) {
-  (void)state;
+static void known_node_is_replaced_for_good(void **) {
   sim s;
   pair(&s, 5);
   sim_pause(&s, 1, true);
@@ -135,8 +130,7 @@ static void three_meet(sim *s, int at, uint64_t incarnation) {
 
 /* Started again with its clock set back, n1 meets n2, which has never heard of it, and n0, which
  * remembers the former one, only then: on a link that it makes, or n0, or by what n2 says. */
-static void known_node_meets_who_remembers(void **state) {
-  (void)state;
+static void known_node_meets_who_remembers(void **) {
   for (int how = 0; how < 4; how++) {
     sim s;
     pair(&s, 2);
@@ -165,8 +159,7 @@ static void known_node_meets_who_remembers(void **state) {
 }
 
 /* n1 meets both at once: what it said to n0 before n2 knew it does not count. */
-static void becomes_known_while_it_meets_who_remembers(void **state) {
-  (void)state;
+static void becomes_known_while_it_meets_who_remembers(void **) {
   for (uint64_t seed = 0; seed < 300; seed += te_stride()) {
     sim s;
     pair(&s, seed);
@@ -188,8 +181,7 @@ static void becomes_known_while_it_meets_who_remembers(void **state) {
 }
 
 /* A newer one that lives takes the place of the one that is known, when their groups meet. */
-static void living_newer_one_replaces_the_known(void **state) {
-  (void)state;
+static void living_newer_one_replaces_the_known(void **) {
   sim s;
   pair(&s, 9);
   int i = sim_add(&s), other = sim_host(&s);
@@ -207,8 +199,7 @@ static void living_newer_one_replaces_the_known(void **state) {
 }
 
 /* The older one connects to n0 while the link of the newer one is being made again. */
-static void older_one_does_not_get_in_during_a_redial(void **state) {
-  (void)state;
+static void older_one_does_not_get_in_during_a_redial(void **) {
   sim s;
   pair(&s, 11);
   int i = sim_add(&s), other = sim_host(&s);
@@ -227,8 +218,7 @@ static void older_one_does_not_get_in_during_a_redial(void **state) {
 
 /* n2 has lost the newer n1 behind a cut, and meets the older one, which n0 knows, before the newer
  * one comes back. This one has to wait until the older one is gone. */
-static void older_one_that_is_met_first_keeps_its_name(void **state) {
-  (void)state;
+static void older_one_that_is_met_first_keeps_its_name(void **) {
   sim s;
   pair(&s, 10);
   int i = sim_add(&s), other = sim_host(&s);
@@ -255,8 +245,7 @@ static void older_one_that_is_met_first_keeps_its_name(void **state) {
 }
 
 /* n2 lives, and n0 reaches it by n1 alone: n0 cannot probe it, and gives its name to nobody. */
-static void relayed_node_keeps_its_name(void **state) {
-  (void)state;
+static void relayed_node_keeps_its_name(void **) {
   sim s;
   sim_world(&s, 6, 3);
   sim_cut(&s, 0, 2, true);
@@ -284,8 +273,7 @@ static void relayed_node_keeps_its_name(void **state) {
 
 /* n2 is killed and started again while its end does not reach n1, which goes on linking it for n0:
  * but n0 has seen that nothing listens at its address. */
-static void killed_node_is_back_before_all_know(void **state) {
-  (void)state;
+static void killed_node_is_back_before_all_know(void **) {
   sim s;
   sim_world(&s, 7, 3);
   sim_ms(&s, 5000);
@@ -307,8 +295,7 @@ static void nobody_is_replaced(sim *s) {
 }
 
 /* n0 is paused while n1 and n2 restart, and afterwards still reports the former n1. */
-static void a_report_of_a_dead_predecessor_replaces_nobody(void **state) {
-  (void)state;
+static void a_report_of_a_dead_predecessor_replaces_nobody(void **) {
   for (uint64_t seed = 0; seed < 40; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, 3);
@@ -330,8 +317,7 @@ static void a_report_of_a_dead_predecessor_replaces_nobody(void **state) {
 }
 
 /* n0 remembers the former n1, and reaches the new one only through n2. */
-static void a_successor_with_a_lower_incarnation_is_reached_by_relay(void **state) {
-  (void)state;
+static void a_successor_with_a_lower_incarnation_is_reached_by_relay(void **) {
   sim s;
   pair(&s, 12);
   sim_crash(&s, 1);
@@ -393,25 +379,21 @@ static void replaced_node_stays_out(bool is_relayed, bool has_third) {
   sim_end(&s);
 }
 
-static void a_report_does_not_bring_back_a_replaced_node(void **state) {
-  (void)state;
+static void a_report_does_not_bring_back_a_replaced_node(void **) {
   replaced_node_stays_out(false, false);
 }
 
-static void a_successor_that_answers_by_relay_replaces_a_node(void **state) {
-  (void)state;
+static void a_successor_that_answers_by_relay_replaces_a_node(void **) {
   replaced_node_stays_out(true, false);
 }
 
-static void a_report_of_a_third_process_does_not_undo_a_replacement(void **state) {
-  (void)state;
+static void a_report_of_a_third_process_does_not_undo_a_replacement(void **) {
   replaced_node_stays_out(false, true);
 }
 
 /* n0 admits a namesake because its link to n1 has just been cut. n2 still links the former n1,
  * which can learn of its replacement only through that relay. */
-static void a_replaced_node_is_notified_by_relay(void **state) {
-  (void)state;
+static void a_replaced_node_is_notified_by_relay(void **) {
   sim s;
   sim_world(&s, 14, 3);
   sim_ms(&s, 2000);
@@ -441,8 +423,7 @@ static void restart_with_any_clock(sim *s, int i, int step) {
 }
 
 /* Each name has one process at a time, so none of them may ever give up. */
-static void restarts_with_random_clocks_replace_nobody(void **state) {
-  (void)state;
+static void restarts_with_random_clocks_replace_nobody(void **) {
   for (uint64_t seed = 0; seed < 100; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, NODES);

@@ -23,8 +23,7 @@ static void expect_warnings(sim *s, int n, const char *last) {
 
 /* ---- paths ---- */
 
-static void cut_pair_goes_on_over_a_third(void **state) {
-  (void)state;
+static void cut_pair_goes_on_over_a_third(void **) {
   for (uint64_t seed = 0; seed < 20; seed++) {
     sim s;
     sim_world(&s, seed, 3);
@@ -56,8 +55,7 @@ static void cut_pair_goes_on_over_a_third(void **state) {
   }
 }
 
-static void a_refusal_says_nothing_about_the_loss_of_a_later_link(void **state) {
-  (void)state;
+static void a_refusal_says_nothing_about_the_loss_of_a_later_link(void **) {
   for (int is_killed = 0; is_killed < 2; is_killed++) {
     sim s;
     sim_world(&s, 1, 3);
@@ -81,8 +79,7 @@ static void a_refusal_says_nothing_about_the_loss_of_a_later_link(void **state) 
 }
 
 /* One end has given the link up, and its word comes only by the third. */
-static void link_that_the_other_end_gave_up(void **state) {
-  (void)state;
+static void link_that_the_other_end_gave_up(void **) {
   sim s;
   sim_world(&s, 20, 3);
   sim_ms(&s, 3000);
@@ -105,8 +102,7 @@ static void chain(sim *s, uint64_t seed, int nodes) {
   assert_true(sim_until(s, sim_view, 5000));
 }
 
-static void chain_of_five(void **state) {
-  (void)state;
+static void chain_of_five(void **) {
   sim s;
   chain(&s, 1, 5);
   for (int i = 0; i < 5; i++) assert_int_equal(sim_links(&s, i), i % 4 ? 2 : 1);
@@ -126,8 +122,7 @@ static void chain_of_five(void **state) {
 }
 
 /* longer than the 8 hops that a small view allows */
-static void chain_of_twelve(void **state) {
-  (void)state;
+static void chain_of_twelve(void **) {
   sim s;
   chain(&s, 2, 12);
   sim_talk(&s);
@@ -143,8 +138,7 @@ static bool three_over_two(sim *s) {
   return zero_and_three_relayed(s) && node->hop == sim_node_at(s, 0, 2)->link;
 }
 
-static void path_changes(void **state) {
-  (void)state;
+static void path_changes(void **) {
   sim s;
   sim_world(&s, 3, 4);
   sim_cut(&s, 0, 3, true);
@@ -193,8 +187,7 @@ static int shorter_way(sim *s, uint64_t seed) {
 }
 
 /* Then both can link each other. sim_say notices what is missing. */
-static void a_shorter_way_loses_nothing(void **state) {
-  (void)state;
+static void a_shorter_way_loses_nothing(void **) {
   for (uint64_t seed = 0; seed < 20; seed++) {
     sim s;
     chain(&s, 30 + seed, 4);
@@ -214,8 +207,7 @@ static void a_shorter_way_loses_nothing(void **state) {
 }
 
 /* What waits to be acknowledged is bounded by the credit of the stream. */
-static void little_is_kept(void **state) {
-  (void)state;
+static void little_is_kept(void **) {
   sim s;
   static uint8_t bytes[10 * KIB];
   chain(&s, 60, 3);
@@ -241,8 +233,7 @@ static bool one_is_gone(sim *s) {
   return true;
 }
 
-static void relay_crashes(void **state) {
-  (void)state;
+static void relay_crashes(void **) {
   sim s;
   chain(&s, 4, 3);
   sim_crash(&s, 1);
@@ -261,8 +252,7 @@ static void relay_crashes(void **state) {
 
 /* The last frames before a pause are lost, and nothing follows them: the heartbeat shows it, and
  * they are sent again. */
-static void lost_tail_is_noticed(void **state) {
-  (void)state;
+static void lost_tail_is_noticed(void **) {
   sim s;
   sim_world(&s, 6, 3);
   sim_cut(&s, 0, 1, true);
@@ -311,8 +301,7 @@ static void inject(ph__link *l, uint64_t hops, const char *to, uint64_t to_incar
                sizeof data_frame);
 }
 
-static void hops_are_counted(void **state) {
-  (void)state;
+static void hops_are_counted(void **) {
   sim s;
   chain(&s, 7, 5);
   sim_ms(&s, 2000);
@@ -333,8 +322,7 @@ static void hops_are_counted(void **state) {
 }
 
 /* Pieces of another epoch or incarnation, and repeated ones, reach nobody. */
-static void stale_pieces_are_dropped(void **state) {
-  (void)state;
+static void stale_pieces_are_dropped(void **) {
   sim s;
   chain(&s, 8, 3);
   sim_ms(&s, 2000);
@@ -359,8 +347,7 @@ static void stale_pieces_are_dropped(void **state) {
 }
 
 /* A node of the release before has let it in, and it asks for a stream as its release did. */
-static void a_node_that_is_too_old_gets_no_stream(void **state) {
-  (void)state;
+static void a_node_that_is_too_old_gets_no_stream(void **) {
   sim s;
   chain(&s, 11, 3);
   sim_ms(&s, 2000);
@@ -385,8 +372,7 @@ static bool two_has_left(sim *s) {
 
 /* n0 and n1 are cut off from each other for a minute, and dial each other ever more rarely; n2, by
  * which they reach each other, leaves just when the cut is over, or before. */
-static void leaver_between_two(void **state) {
-  (void)state;
+static void leaver_between_two(void **) {
   for (int healed = 0; healed < 2; healed++) {
     sim s;
     sim_world(&s, 21, 3);
@@ -408,8 +394,7 @@ static void leaver_between_two(void **state) {
   }
 }
 
-static void leaver_behind_a_relay(void **state) {
-  (void)state;
+static void leaver_behind_a_relay(void **) {
   sim s;
   chain(&s, 9, 3);
   size_t n = 2 * MIB;
@@ -436,8 +421,7 @@ static bool four_of_five(sim *s) {
   return true;
 }
 
-static void killed_node_is_down_everywhere_at_once(void **state) {
-  (void)state;
+static void killed_node_is_down_everywhere_at_once(void **) {
   uint64_t worst = 0;
   for (uint64_t seed = 0; seed < 100; seed++) {
     sim s;
@@ -454,8 +438,7 @@ static void killed_node_is_down_everywhere_at_once(void **state) {
   assert_true(worst < PH_MS(5));
 }
 
-static void reset_is_seen_at_both_ends(void **state) {
-  (void)state;
+static void reset_is_seen_at_both_ends(void **) {
   for (int relayed = 0; relayed < 2; relayed++) {
     sim s;
     if (relayed) chain(&s, 10, 3);
@@ -476,8 +459,7 @@ static void reset_is_seen_at_both_ends(void **state) {
 /* Something is lost after a way has been asked for, and before that is answered. Then a direct link
  * follows. sim_say notices what comes twice. In the last round the other end is stopped, and the
  * way is asked for again before it answers. */
-static void a_loss_between_two_ways_repeats_nothing(void **state) {
-  (void)state;
+static void a_loss_between_two_ways_repeats_nothing(void **) {
   for (uint64_t ms = 0; ms <= 10; ms++) {
     sim s;
     bool stopped = ms == 10;
@@ -505,8 +487,7 @@ static void a_loss_between_two_ways_repeats_nothing(void **state) {
 
 /* ---- floods ---- */
 
-static void relay_keeps_little(void **state) {
-  (void)state;
+static void relay_keeps_little(void **) {
   sim s;
   enum { NODES = 14 };
   sim_world(&s, 11, NODES);
@@ -540,8 +521,7 @@ static void relay_keeps_little(void **state) {
 }
 
 /* A reader that keeps up gets everything, without a reset, as fast as its relay. */
-static void flood_over_a_relay_arrives(void **state) {
-  (void)state;
+static void flood_over_a_relay_arrives(void **) {
   sim s;
   chain(&s, 12, 3);
   static uint8_t bytes[10 * KIB];
@@ -565,8 +545,7 @@ static bool zero_lost_two(sim *s) {
   return !sim_peer_of(s, 0, "n2@sim");
 }
 
-static void woken_node_waits_for_the_others(void **state) {
-  (void)state;
+static void woken_node_waits_for_the_others(void **) {
   for (int dark = 0; dark < 2; dark++) {
     sim s;
     sim_world(&s, 13, 3);
@@ -593,8 +572,7 @@ static void woken_node_waits_for_the_others(void **state) {
 
 /* ---- replaced ---- */
 
-static void sleeper_is_told_that_it_was_replaced(void **state) {
-  (void)state;
+static void sleeper_is_told_that_it_was_replaced(void **) {
   sim s;
   sim_world(&s, 14, 3);
   sim_pause(&s, 2, true);
@@ -616,8 +594,7 @@ static void sleeper_is_told_that_it_was_replaced(void **state) {
 }
 
 /* Two of one name, each with friends who have not met. */
-static void the_newer_of_two_groups_stays(void **state) {
-  (void)state;
+static void the_newer_of_two_groups_stays(void **) {
   sim s;
   sim_init(&s, 15);
   for (int i = 0; i < 3; i++) sim_add(&s);

@@ -60,8 +60,7 @@ static uint64_t join_at_once(uint64_t seed) {
   return trace;
 }
 
-static void three_join_each_other_at_once(void **state) {
-  (void)state;
+static void three_join_each_other_at_once(void **) {
   for (uint64_t seed = 0; seed < 500; seed += te_stride()) (void)join_at_once(seed);
 }
 
@@ -141,13 +140,11 @@ static uint64_t run_chaos(uint64_t seed) {
   return trace;
 }
 
-static void faults_end_in_a_mesh(void **state) {
-  (void)state;
+static void faults_end_in_a_mesh(void **) {
   for (uint64_t seed = 0; seed < 200; seed += te_stride()) (void)run_chaos(seed);
 }
 
-static void same_seed_same_trace(void **state) {
-  (void)state;
+static void same_seed_same_trace(void **) {
   for (uint64_t seed = 1000; seed < 1010; seed += te_stride()) {
     assert_int_equal(join_at_once(seed), join_at_once(seed));
     assert_int_equal(run_chaos(seed), run_chaos(seed));

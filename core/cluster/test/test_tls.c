@@ -29,8 +29,7 @@ static bool is_mesh(sim *w) {
 
 /* ---- who is let in ---- */
 
-static void nodes_with_tls_form_a_cluster(void **state) {
-  (void)state;
+static void nodes_with_tls_form_a_cluster(void **) {
   sim_init(&s, 1);
   for (int i = 0; i < 4; i++) add(&good);
   for (int i = 1; i < 4; i++) sim_join(&s, i, 0);
@@ -45,8 +44,7 @@ static void nodes_with_tls_form_a_cluster(void **state) {
   sim_end(&s);
 }
 
-static void a_hidden_node_has_the_certificate_of_any_host(void **state) {
-  (void)state;
+static void a_hidden_node_has_the_certificate_of_any_host(void **) {
   ph_tls_config elsewhere = certs_config(&files, "elsewhere.pem", "elsewhere.key", "ca.pem");
   ph_tls_config stranger = certs_config(&files, "stranger.pem", "stranger.key", "other-ca.pem");
   const ph_tls_config *with[] = {&elsewhere, &stranger};
@@ -85,8 +83,7 @@ static void refused(const ph_tls_config *a, const ph_tls_config *b, const char *
   sim_end(&s);
 }
 
-static void both_sides_log_once_why_there_is_no_link(void **state) {
-  (void)state;
+static void both_sides_log_once_why_there_is_no_link(void **) {
   ph_tls_config expired = certs_config(&files, "expired.pem", "sim.key", "ca.pem");
   ph_tls_config stranger = certs_config(&files, "stranger.pem", "stranger.key", "other-ca.pem");
   ph_tls_config elsewhere = certs_config(&files, "elsewhere.pem", "elsewhere.key", "ca.pem");
@@ -116,8 +113,7 @@ static ph_protection protection(int from, int to) {
   return ph_cluster_protection(s.n[from].c, sim_name(to));
 }
 
-static void a_link_is_encrypted_unless_one_side_opts_out(void **state) {
-  (void)state;
+static void a_link_is_encrypted_unless_one_side_opts_out(void **) {
   const ph_tls_config *const kinds[] = {NULL, &anonymous, &lax};
   for (int k = 0; k < 18; k++) {
     const ph_tls_config *client = kinds[k % 3], *server = kinds[k / 3 % 3];
@@ -137,15 +133,13 @@ static void a_link_is_encrypted_unless_one_side_opts_out(void **state) {
   }
 }
 
-static void optional_certificates_are_checked_if_both_nodes_have_one(void **state) {
-  (void)state;
+static void optional_certificates_are_checked_if_both_nodes_have_one(void **) {
   ph_tls_config expired = certs_config(&files, "expired.pem", "sim.key", "ca.pem");
   expired.required = false;
   refused(&expired, &lax, "the other side refuses: certificate expired", "certificate has expired");
 }
 
-static void a_cluster_switches_node_by_node(void **state) {
-  (void)state;
+static void a_cluster_switches_node_by_node(void **) {
   const ph_tls_config *const steps[] = {NULL, &anonymous, &lax, &good, &lax, &anonymous, NULL};
   sim_init(&s, 1);
   for (int i = 0; i < 3; i++) add(NULL);
@@ -167,8 +161,7 @@ static void a_cluster_switches_node_by_node(void **state) {
   sim_end(&s);
 }
 
-static void a_partial_hello_does_not_count_as_requiring_tls(void **state) {
-  (void)state;
+static void a_partial_hello_does_not_count_as_requiring_tls(void **) {
   static const uint8_t optional[] = "\26\3\1\0\25\15phub of mem:1\5clear";
   static const uint8_t required[] = "\26\3\1\0\25\15phub of mem:1\5other";
   char caller[32];
@@ -208,8 +201,7 @@ static void part(pair *p) {
   }
 }
 
-static void *man_accept(void *ctx, ph_conn *c) {
-  (void)ctx;
+static void *man_accept(void *, ph_conn *c) {
   assert_true(man.count < PAIRS);
   pair *p = &man.pairs[man.count++];
   *p = (pair){.c = {c}};
@@ -218,9 +210,8 @@ static void *man_accept(void *ctx, ph_conn *c) {
   return p;
 }
 
-static void man_dialled(void *ctx, ph_conn *c, void *user, int err) {
+static void man_dialled(void *, ph_conn *, void *user, int err) {
   pair *p = user;
-  (void)ctx, (void)c;
   if (err < 0) p->c[1] = NULL;
   if (err < 0) part(p);
   if (err < 0) return;
@@ -240,9 +231,8 @@ static const uint8_t *forge(uint32_t *last_bytes, const uint8_t *bytes, size_t n
   return forged;
 }
 
-static void man_data(void *ctx, ph_conn *c, void *user, const uint8_t *bytes, size_t n) {
+static void man_data(void *, ph_conn *c, void *user, const uint8_t *bytes, size_t n) {
   pair *p = user;
-  (void)ctx;
   int from = c == p->c[1];
   if (forges_hellos) bytes = forge(&p->last_bytes[from], bytes, n);
   if (man.t == man.wire && ph_tls_begins(*bytes) && !from) {
@@ -255,22 +245,18 @@ static void man_data(void *ctx, ph_conn *c, void *user, const uint8_t *bytes, si
   }
 }
 
-static void man_close(void *ctx, ph_conn *c, void *user, int reason) {
+static void man_close(void *, ph_conn *c, void *user, int) {
   pair *p = user;
-  (void)ctx, (void)reason;
   p->c[c == p->c[1]] = NULL;
   part(p);
 }
 
-static void man_refused(void *ctx, ph_conn *c, void *user, const char *why) {
-  (void)ctx, (void)c;
+static void man_refused(void *, ph_conn *, void *user, const char *why) {
   fail_msg("%s", why);
   part(user);
 }
 
-static void man_drain(void *ctx, ph_conn *c, void *user) {
-  (void)ctx, (void)c, (void)user;
-}
+static void man_drain(void *, ph_conn *, void *) {}
 
 static void man_between(const ph_tls_config *cfg) {
   char bound[32], why[PH_TLS_WHY];
@@ -297,8 +283,7 @@ static void man_between(const ph_tls_config *cfg) {
   TE_END(&man.te);
 }
 
-static void a_proof_cannot_be_passed_on(void **state) {
-  (void)state;
+static void a_proof_cannot_be_passed_on(void **) {
   const ph_tls_config *const nodes[] = {&good, &anonymous, &lax};
   for (int i = 0; i < 3; i++) {
     two(nodes[i], nodes[i]);
@@ -311,8 +296,7 @@ static void a_proof_cannot_be_passed_on(void **state) {
   }
 }
 
-static void nobody_can_talk_two_nodes_out_of_tls(void **state) {
-  (void)state;
+static void nobody_can_talk_two_nodes_out_of_tls(void **) {
   two(&lax, &lax);
   man_between(NULL);
   assert_true(man.passed > 100);
@@ -325,8 +309,7 @@ static void nobody_can_talk_two_nodes_out_of_tls(void **state) {
   sim_end(&s);
 }
 
-static void nodes_without_certificates_are_not_talked_out_of_tls(void **state) {
-  (void)state;
+static void nodes_without_certificates_are_not_talked_out_of_tls(void **) {
   const ph_tls_config *const pairs[][2] = {
       {&anonymous, &anonymous}, {&anonymous, &lax}, {&lax, &anonymous}};
   for (int i = 0; i < 3; i++) {
@@ -339,8 +322,7 @@ static void nodes_without_certificates_are_not_talked_out_of_tls(void **state) {
   }
 }
 
-static void the_proofs_cover_that_a_node_encrypts(void **state) {
-  (void)state;
+static void the_proofs_cover_that_a_node_encrypts(void **) {
   two(&anonymous, &anonymous);
   forges_hellos = true;
   man_between(NULL);
@@ -350,8 +332,7 @@ static void the_proofs_cover_that_a_node_encrypts(void **state) {
   sim_end(&s);
 }
 
-static int make_files(void **state) {
-  (void)state;
+static int make_files(void **) {
   int err = certs_make(&files, "sim");
   good = certs_config(&files, "sim.pem", "sim.key", "ca.pem");
   lax = good;
@@ -359,8 +340,7 @@ static int make_files(void **state) {
   return err;
 }
 
-static int remove_files(void **state) {
-  (void)state;
+static int remove_files(void **) {
   return certs_remove(&files);
 }
 

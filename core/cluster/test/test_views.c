@@ -181,8 +181,7 @@ static void run_chaos(uint64_t seed) {
   sim_end(s);
 }
 
-static void views_become_the_components(void **state) {
-  (void)state;
+static void views_become_the_components(void **) {
   const char *from = getenv("ROUTES_SEED"), *seeds = getenv("ROUTES_SEEDS");
   uint64_t first = from ? strtoull(from, NULL, 10) : 0;
   uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_slower() > 3 ? 20 : te_seeds(500);
@@ -194,8 +193,7 @@ static void views_become_the_components(void **state) {
 
 /* ---- without memory ---- */
 
-static void allocations_fail_on_the_way(void **state) {
-  (void)state;
+static void allocations_fail_on_the_way(void **) {
   long step = te_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
   for (int who = 0; who < 3; who++) {
     bool tripped = true;
@@ -237,8 +235,7 @@ static uint64_t bytes_out(sim *s) {
   return sum;
 }
 
-static void many_nodes_send_little(void **state) {
-  (void)state;
+static void many_nodes_send_little(void **) {
   int nodes = (int)te_size(40, 100);
   static sim s;
   sim_init(&s, 17);
@@ -327,8 +324,7 @@ static void say_links(sim *s, uint64_t from, uint64_t number, const uint8_t *add
 
 /* After any changes, given in any order and more than once, its links are in order and each once.
  */
-static void a_nodes_links_are_a_set(void **state) {
-  (void)state;
+static void a_nodes_links_are_a_set(void **) {
   sim s;
   sim_world(&s, 5, 2);
   bool model[KEYS] = {false};
@@ -358,8 +354,7 @@ static void a_nodes_links_are_a_set(void **state) {
 
 /* A change of its links is not taken when the one before it has not come: all links are asked for.
  */
-static void a_change_after_a_missed_one_is_not_taken(void **state) {
-  (void)state;
+static void a_change_after_a_missed_one_is_not_taken(void **) {
   static const uint8_t first[8] = {1}, second[8] = {2}, third[8] = {3};
   sim s;
   sim_world(&s, 6, 2);

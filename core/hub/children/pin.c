@@ -432,8 +432,7 @@ static ph_member *member_of(ph_hub *h, const ph_pin *p) { /* NULL: it is not the
   return m && m->phase == PH_INCLUDED ? m : NULL;
 }
 
-static void probed(ph_route *r, int err, ph_pid pid) {
-  (void)pid;
+static void probed(ph_route *r, int err, ph_pid) {
   if (err) over(PH_CONTAINER(r, ph_pin, probe), err);
 }
 
@@ -495,12 +494,11 @@ int ph_hub_pin(ph_hub *h, const char *id, size_t len, const char *node, size_t n
   return 0;
 }
 
-int ph__on_pinned(ph_hub *h, ph_member *m, ph_reader *r) {
+int ph__on_pinned(ph_hub *h, ph_member *, ph_reader *r) {
   uint64_t token;
   uint32_t code;
   const uint8_t *why;
   size_t n;
-  (void)m;
   if (ph_r_uint(r, &token) || ph_r_u32(r, &code) || code > INT32_MAX ||
       ph_r_bin(r, &why, &n, UINT32_MAX) || (n && ph_value_check(why, n)))
     return PH_EMALFORMED;

@@ -271,8 +271,7 @@ static void drop_all(ph_hub *h, record_test *test, const void *arg) {
   }
 }
 
-static bool has_ended(ph_hub *h, const record *x, const void *arg) {
-  (void)arg;
+static bool has_ended(ph_hub *h, const record *x, const void *) {
   return is_over(h, x, ph_hub_find(h, x->id, x->len));
 }
 

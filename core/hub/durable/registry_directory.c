@@ -9,13 +9,11 @@ static int find(ph_hub *h, ph_member *asker, const char *id, size_t n, uint64_t 
                                     sends_row ? PH_CERTAIN : ph__certainty(h));
 }
 
-static bool file(ph_hub *h, const ph_change *change, ph_filing **filing) {
-  (void)h, (void)change, (void)filing;
+static bool file(ph_hub *, const ph_change *, ph_filing **) {
   return true;
 }
 
-static int timeout_error(const ph_hub *h, const ph_filing *filing) {
-  (void)h, (void)filing;
+static int timeout_error(const ph_hub *, const ph_filing *) {
   return PH_ENODETIMEOUT;
 }
 
@@ -24,13 +22,9 @@ static int respec(ph_hub *h, ph_row *r, ph_spec *spec) {
 }
 
 /* Stops, also those of static children, are recorded only in the registry. */
-static void ignore_stops(ph_hub *h) {
-  (void)h;
-}
+static void ignore_stops(ph_hub *) {}
 
-static void unlist(ph_hub *h, const ph_row *r) {
-  (void)h, (void)r;
-}
+static void unlist(ph_hub *, const ph_row *) {}
 
 static bool needs_handle(const ph_spec *spec) {
   return spec->durable;

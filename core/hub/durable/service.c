@@ -34,13 +34,11 @@ bool ph__durable_can_serve(const ph_hub *h) {
 /* ---- The stored count */
 
 /* A disk that has failed shows in the node's status. */
-static void on_flushed(ph_hub *h, ph_fence *f) {
-  (void)f;
+static void on_flushed(ph_hub *h, ph_fence *) {
   h->uptime.proof.step = PH_PROOF_WRITTEN;
 }
 
-static void on_written(ph_hub *h, ph_query *q, int result) {
-  (void)q;
+static void on_written(ph_hub *h, ph_query *, int result) {
   if (result < 0) h->uptime.doubted_at = ph__uptime_now(h);
   h->uptime.proof.step = PH_PROOF_WRITTEN;
 }

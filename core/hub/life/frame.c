@@ -91,8 +91,7 @@ static const handler handlers[] = {
     [PH_H_UPTIME] = {.read = ph__on_uptime},
 };
 
-static int on_unknown(ph_hub *h, ph_member *m, ph_reader *r) {
-  (void)m, (void)r;
+static int on_unknown(ph_hub *h, ph_member *, ph_reader *) {
   h->node->unknown_frames++;
   return 0;
 }
@@ -137,9 +136,8 @@ static void go_on(ph_hub *h, ph_member *m) {
 
 /* Changes that come through another member than their writer. Such messages never wait, so go_on
  * does not come back here. */
-static int on_relayed(ph_hub *h, ph_member *m, ph_reader *r) {
+static int on_relayed(ph_hub *h, ph_member *, ph_reader *r) {
   ph_relayed x;
-  (void)m;
   int err = ph__relayed_read(h, r, &x);
   if (err) return err;
   if (ph__relayed_is_new(&x)) err = ph__on_changes(h, x.by, &x.rows);

@@ -52,11 +52,10 @@ int ph__on_why(ph_hub *h, ph_member *m, ph_reader *r) {
   return ph__send(h, m, &b);
 }
 
-int ph__on_because(ph_hub *h, ph_member *m, ph_reader *r) {
+int ph__on_because(ph_hub *h, ph_member *, ph_reader *r) {
   const char *id;
   const uint8_t *value;
   size_t n, len;
-  (void)m;
   if (ph_r_str(r, &id, &n, PH_MAX_ID) || ph_r_value(r, &value, &len)) return PH_EMALFORMED;
   ph_pending *p = ph__pending_find(h, id, n);
   ph_bytes *why = p && len <= MOST ? ph_bytes_new(h->env, value, len) : NULL;

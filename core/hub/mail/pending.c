@@ -68,8 +68,7 @@ static void stop_awaiting_returns(ph_pending *p) {
   ph__pending_check(h, p);
 }
 
-static void all_returned(ph_hub *h, ph_fence *f) {
-  (void)h;
+static void all_returned(ph_hub *, ph_fence *f) {
   stop_awaiting_returns(PH_CONTAINER(f, ph_pending, returned));
 }
 
@@ -304,9 +303,8 @@ static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m, uint64_t star
   return err;
 }
 
-int ph__on_mail(ph_hub *h, ph_member *from, ph_rows *in) {
+int ph__on_mail(ph_hub *h, ph_member *, ph_rows *in) {
   ph_letter x;
-  (void)from;
   int err = ph__r_letter(h, in, &x);
   if (err) return err;
   ph_msg *m = ph_msg_bytes(h->sys, (ph_class)ph_kind_class(x.kind), x.value, x.len);

@@ -52,10 +52,9 @@ void ph__wake_unlisted(ph_hub *h, const char *id, size_t n) {
   if (to) (void)(to == &h->self ? h->directory->find : ph__ask)(h, to, id, n, ph__question(h));
 }
 
-int ph__on_wake(ph_hub *h, ph_member *m, ph_reader *r) {
+int ph__on_wake(ph_hub *h, ph_member *, ph_reader *r) {
   const char *id;
   size_t n;
-  (void)m;
   if (ph_r_str(r, &id, &n, PH_MAX_ID)) return PH_EMALFORMED;
   ph_row *row = ph_hub_find(h, id, n);
   if (row) ph__row_called(h, row);

@@ -269,8 +269,7 @@ int ph__on_ack(ph_hub *h, ph_member *m, ph_reader *r) {
 
 /* The member has all that was told before its link was last made, so what it acknowledges from now
  * on it knows. What it was asked to acknowledge before may be lost. */
-int ph__on_ready(ph_hub *h, ph_member *m, ph_reader *r) {
-  (void)r;
+int ph__on_ready(ph_hub *h, ph_member *m, ph_reader *) {
   m->ready = true;
   bool asked = m->acked < h->acks.asked_all && !h->turns.lossy;
   if (asked) ask(h, m, h->acks.flush - 1);

@@ -74,8 +74,7 @@ static ph_fellow *comes_back(ph_hub *h, const ph_member *m) {
   return best;
 }
 
-static void stored(ph_hub *h, ph_fence *f) {
-  (void)f;
+static void stored(ph_hub *h, ph_fence *) {
   ph__include_check(h);
 }
 

@@ -285,8 +285,7 @@ static uint64_t ask_for_changes(ph_hub *h, uint64_t now) {
   return next;
 }
 
-static void all_have(ph_hub *h, ph_fence *f) {
-  (void)f;
+static void all_have(ph_hub *h, ph_fence *) {
   for (relayed *r; (r = PH_FIRST(relayed, &h->relays.sent, list));) {
     if (r->number > h->relays.asked) return;
     ph_list_remove(&r->list);

@@ -265,10 +265,9 @@ static bool must_pass_state_on(const ph_hub *h, const ph_row *r) {
   return c->proc && c->proc->handover != PH_HANDS_NOTHING && ph__keeps_state_of(h, c);
 }
 
-size_t ph__place_asked(void *self, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
+size_t ph__place_asked(void *, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
   const ph_distribution *d = ph__distribution(h);
   size_t n = 0, had = 0, copies = ph__instances_of(h, r);
-  (void)self;
   if (!ph__ring_ready(h) || h->placement.ring.node_count == 0 || max == 0) return 0;
   bool stay = d->sticky && r->facts;
   if (!stay || d->on_join || max > copies || holders(h, r) < copies) {

@@ -36,8 +36,7 @@ static bool runs(const ph_fact *f) {
   return f->state == PH_FACT_RUNNING && f->owner->phase == PH_INCLUDED;
 }
 
-bool ph_row_instance(ph_hub *h, const ph_row *r, size_t i, ph_pid *pid, const ph_nodeent **node) {
-  (void)h;
+bool ph_row_instance(ph_hub *, const ph_row *r, size_t i, ph_pid *pid, const ph_nodeent **node) {
   const ph_fact *f = r->facts;
   while (f && !(runs(f) && i-- == 0)) f = f->next;
   if (!f) return false;

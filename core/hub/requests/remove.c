@@ -150,11 +150,10 @@ void ph__remove_start(ph_hub *h, ph_row *r, ph_number start, uint64_t cause) {
   if (keep(h, &(stop){.row = r, .start = start, .cause = cause})) ph__oom(h);
 }
 
-int ph__on_remove(ph_hub *h, ph_member *m, ph_rows *in) {
+int ph__on_remove(ph_hub *h, ph_member *, ph_rows *in) {
   const char *id;
   size_t n;
   stop x = {0};
-  (void)m;
   if (ph__r_numbered(in, &id, &n, &x.start) || ph_r_uint(&in->r, &x.cause) ||
       ph_r_uint(&in->r, &x.hops))
     return PH_EMALFORMED;

@@ -17,8 +17,7 @@ static bool is_whole(const ph_hub *h) {
   return !(ph__misses_states(h) && some_begin(h)) && ph__durable_format_1_rows(&h->durable) == 0;
 }
 
-static void say_so(ph_hub *h, ph_fence *f) {
-  (void)f;
+static void say_so(ph_hub *h, ph_fence *) {
   if (ph__disk(h) < 0 || ph__restores(h)) return;
   h->self.footing.step = PH_WHOLE;
   (void)ph__company_look(h, ph__views_latest_roster);

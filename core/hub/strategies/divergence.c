@@ -1,8 +1,7 @@
 /* Divergence: each side of a cut runs every child. After the heal one instance of each stays. */
 #include "hub/internal.h"
 
-static bool may_run(void *self, ph_hub *h) {
-  (void)self, (void)h;
+static bool may_run(void *, ph_hub *) {
   return true;
 }
 

@@ -61,12 +61,11 @@ static int tell(const dynamic_quorum *s, ph_hub *h, ph_member *to) {
   return ph__send(h, to, &b);
 }
 
-static int heard(void *self, ph_hub *h, ph_member *from, ph_reader *r) {
+static int heard(void *self, ph_hub *h, ph_member *, ph_reader *r) {
   dynamic_quorum *s = self;
   const ph_nodeent *own = h->self.node;
   uint32_t n;
   uint64_t now = ph_now(h->env);
-  (void)from;
   if (ph_r_array(r, &n) || n % 2 || n / 2 > NAMES_MOST) return PH_EMALFORMED;
   for (; n > 0; n -= 2) {
     const char *name;

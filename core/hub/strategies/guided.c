@@ -27,9 +27,8 @@ static size_t named(ph_hub *h, const ph_row *r, rank wanted, size_t max, ph_memb
   return found;
 }
 
-static size_t place(void *self, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
+static size_t place(void *, ph_hub *h, const ph_row *r, size_t max, ph_member **out) {
   const ph_spec *s = r->live ? r->live->spec : NULL;
-  (void)self;
   if (!ph__ring_ready(h)) return 0;
   if (!s || !s->nodes) return ph_ring_firsts(&h->placement.ring, r->hash, max, (void **)out);
   size_t found = named(h, r, TAKES_CHILDREN, max, out);

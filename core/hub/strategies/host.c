@@ -2,8 +2,7 @@
  * `depart`, `propagate` and `toggle`. For `ask` see placement/answers.c. */
 #include "hub/internal.h"
 
-static bool one_active(void *self) {
-  (void)self;
+static bool one_active(void *) {
   return true;
 }
 
@@ -19,8 +18,7 @@ static void move(void *self, ph_hub *h, ph_child *c) {
     ph__oom(h); /* reconcile.c looks at it again */
 }
 
-static void give_way(void *self, ph_hub *h, ph_child *c, ph_member *to) {
-  (void)self;
+static void give_way(void *, ph_hub *h, ph_child *c, ph_member *to) {
   if (ph__keeps_state_of(h, c))
     ph__merge_with_state(h, c, to, &ph__hot_with_state);
   else
@@ -34,8 +32,7 @@ static int spread(void *self, ph_hub *h, ph_buf *changes) {
 }
 
 /* A few bytes tell each member whether something is missing after all. */
-static void tick(void *self, ph_hub *h) {
-  (void)self;
+static void tick(void *, ph_hub *h) {
   ph__send_digest(h, NULL, false);
 }
 

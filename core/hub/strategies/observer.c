@@ -6,9 +6,8 @@
 #include "hub/internal.h"
 
 /* Nothing can be started while no member that it sees has a quorum. */
-static bool may_run(void *self, ph_hub *h) {
+static bool may_run(void *, ph_hub *h) {
   bool any = false;
-  (void)self;
   PH_EACH(const ph_member, m, &h->members.all, all) {
     if (m->phase != PH_INCLUDED) continue;
     if (!ph__partitioned(m)) return true;

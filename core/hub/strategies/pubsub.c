@@ -7,13 +7,11 @@ static const ph_option options[] = {
     {.name = NULL},
 };
 
-static int spread(void *self, ph_hub *h, ph_buf *changes) {
-  (void)self;
+static int spread(void *, ph_hub *h, ph_buf *changes) {
   return ph__send(h, NULL, changes);
 }
 
-static void tick(void *self, ph_hub *h) {
-  (void)self;
+static void tick(void *, ph_hub *h) {
   ph__send_digest(h, NULL, false);
 }
 

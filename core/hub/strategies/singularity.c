@@ -1,8 +1,7 @@
 /* Singularity: each child runs on one node. */
 #include "hub/internal.h"
 
-static size_t copies(void *self) {
-  (void)self;
+static size_t copies(void *) {
   return 1;
 }
 

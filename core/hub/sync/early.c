@@ -47,8 +47,7 @@ void ph__await_ranges(ph_member *m) {
   ph_buf_deinit(&m->early_changes);
 }
 
-int ph__on_ranges_sent(ph_hub *h, ph_member *m, ph_reader *r) {
-  (void)r;
+int ph__on_ranges_sent(ph_hub *h, ph_member *m, ph_reader *) {
   return ph__ranges_arrived(h, m);
 }
 

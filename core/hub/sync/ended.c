@@ -88,12 +88,11 @@ int ph__ended_compare(ph_hub *h, ph_member *m, ph_reader *r) {
   return 0;
 }
 
-int ph__on_ended(ph_hub *h, ph_member *m, ph_reader *r) {
+int ph__on_ended(ph_hub *h, ph_member *, ph_reader *r) {
   const char *name;
   const uint8_t *p;
   size_t name_len, len;
   uint64_t incarnation, gap, more, end = 0;
-  (void)m;
   if (ph_r_str(r, &name, &name_len, PH_MAX_NAME) || name_len == 0 || ph_r_uint(r, &incarnation) ||
       ph_r_bin(r, &p, &len, UINT32_MAX))
     return PH_EMALFORMED;

@@ -16,35 +16,25 @@ static ph_run idle(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s, (void)p, (void)reason;
-}
+static void ended(ph_sys *, ph_proc *, ph_bytes *) {}
 
 static const ph_behaviour child = {"child", idle, ended};
 
-static void start(void *ctx, ph_hub *h, const char *id, size_t n, const ph_spec *spec,
-                  uint64_t token) {
-  (void)ctx, (void)id, (void)n, (void)spec;
+static void start(void *, ph_hub *h, const char *, size_t, const ph_spec *, uint64_t token) {
   ph_proc *p = ph_spawn(&node.sys, &child, NULL);
   if (!p) abort();
   ph_hub_started(h, token, p->pid, NULL);
 }
 
-static void abandon(void *ctx, ph_hub *h, uint64_t token) {
-  (void)ctx, (void)h, (void)token;
-}
+static void abandon(void *, ph_hub *, uint64_t) {}
 
-static void drop(void *ctx, uint64_t host) {
-  (void)ctx, (void)host;
-}
+static void drop(void *, uint64_t) {}
 
-static int pack(void *ctx, uint64_t host, ph_buf *out) {
-  (void)ctx, (void)host, (void)out;
+static int pack(void *, uint64_t, ph_buf *) {
   return PH_ENOTSERIAL;
 }
 
-static int command(void *ctx, uint32_t type, uint64_t a, uint64_t b, const void *p, size_t n) {
-  (void)ctx, (void)type, (void)a, (void)b, (void)p, (void)n;
+static int command(void *, uint32_t, uint64_t, uint64_t, const void *, size_t) {
   return 0;
 }
 

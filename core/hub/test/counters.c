@@ -101,9 +101,8 @@ static ph_run run(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
+static void ended(ph_sys *s, ph_proc *p, ph_bytes *) {
   ct_counter *k = p->data;
-  (void)reason;
   ph_msg_free(s, k->request);
   ph_list_remove(&k->list);
   ph_free(s->env, k);
@@ -111,10 +110,9 @@ static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
 
 static const ph_behaviour behaviour = {"counter", run, ended};
 
-static void start(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spec *spec,
+static void start(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spec *,
                   uint64_t token) {
   hs_node *node = ctx;
-  (void)spec;
   if (ct.refuses && node->host == ct.refusing) {
     ph_hub_started(hub, token, 0, ph_reason_str(&node->node.sys, "will not", 8));
     return;
@@ -180,8 +178,7 @@ void ct_some_time(hs *s) {
   ph_memnet_advance(s->net, ph_memnet_now(s->net) + te_below(&s->te, 100000));
 }
 
-bool ct_moves(hs *s, void *arg) {
-  (void)arg;
+bool ct_moves(hs *s, void *) {
   return !ph_list_empty(&s->n[1].hub->moves.all);
 }
 

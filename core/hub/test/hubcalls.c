@@ -25,9 +25,8 @@ static void over(hs_call *c, int err) {
   if (c->over) c->over(c);
 }
 
-static void answered(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
+static void answered(ph_waiter *w, int err, ph_msg *m, ph_bytes *) {
   hs_call *c = PH_CONTAINER(w, hs_call, waiter);
-  (void)reason;
   c->reply = m && m->len == 1 ? m->data[0] : 0;
   c->result = m ? hs_number_of(m) : 0;
   if (m) ph_msg_free(w->sys, m);

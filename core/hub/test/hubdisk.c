@@ -209,9 +209,8 @@ static int disk_get_keyed(ph_store *store, uint64_t seed, ph_key id,
 }
 
 /* In the order of the hashes. */
-static int disk_get_keyed_slice(ph_store *store, uint64_t seed, ph_key id, uint64_t *cursor,
+static int disk_get_keyed_slice(ph_store *store, uint64_t seed, ph_key, uint64_t *cursor,
                                 size_t bytes, int (*each)(void *ctx, ph_key value), void *ctx) {
-  (void)id;
   if (of(store)->unreadable) return PH_ESTORAGE;
   for (size_t n, done = 0; done < bytes;) {
     const record *next = NULL;
@@ -267,8 +266,7 @@ static void disk_close(ph_store *store) {
   ph_timer_stop(&n->node.sys.timers, &n->disk.timer);
 }
 
-static void disk_mark_copy(ph_store *store, const char *original) {
-  (void)original;
+static void disk_mark_copy(ph_store *store, const char *) {
   of(store)->is_copy = true;
 }
 

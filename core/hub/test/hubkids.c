@@ -270,15 +270,9 @@ static bool host_is_idle(void *ctx, ph_proc *p, uint64_t *wake_at) {
   return !hooks->is_idle || hooks->is_idle(hooks->ctx, p->data, wake_at);
 }
 
-static void no_drop(void *ctx, uint64_t host) {
-  (void)ctx;
-  (void)host;
-}
+static void no_drop(void *, uint64_t) {}
 
-static int no_pack(void *ctx, uint64_t host, ph_buf *out) {
-  (void)ctx;
-  (void)host;
-  (void)out;
+static int no_pack(void *, uint64_t, ph_buf *) {
   return PH_ENOTSERIAL;
 }
 

@@ -73,9 +73,8 @@ void sides_rest(hs *s, unsigned nodes) {
     if (s->n[i].up) assert_false(ph_hub_partitioned(s->n[i].hub));
 }
 
-void sides_is_latest(void *ctx, hs_kid *k, ph_msg *m) {
+void sides_is_latest(void *ctx, hs_kid *k, ph_msg *) {
   hs *s = ctx;
-  (void)m;
   for (int i = 0; i < s->count; i++) {
     if (!s->n[i].up || !s->live[i][k->id]) continue;
     PH_EACH(const hs_kid, other, &s->n[i].kids, list)

@@ -18,8 +18,7 @@ static int begin(hs *s, int node, drain *x) {
   return ph_hub_drain(s->n[node].hub, ph_due(&s->n[node].env, TIME), &x->d);
 }
 
-static bool is_done(hs *s, void *x) {
-  (void)s;
+static bool is_done(hs *, void *x) {
   return ((drain *)x)->done;
 }
 
@@ -55,16 +54,14 @@ static void gives_all_away(const char *migration) {
   hs_free(s);
 }
 
-static void a_drained_node_gives_all_away_and_gets_nothing_new(void **state) {
-  (void)state;
+static void a_drained_node_gives_all_away_and_gets_nothing_new(void **) {
   gives_all_away("cold_swap");
   gives_all_away("cold_swap handover=true");
   gives_all_away("hot_swap");
   gives_all_away("hot_swap handover=true");
 }
 
-static void children_that_stay_are_moved_when_the_time_is_over(void **state) {
-  (void)state;
+static void children_that_stay_are_moved_when_the_time_is_over(void **) {
   hs *s = world("cold_swap");
   drain x;
   size_t stay = 0, had = (size_t)hs_live_on(s, 1, HS_IDS);
@@ -84,8 +81,7 @@ static void children_that_stay_are_moved_when_the_time_is_over(void **state) {
   hs_free(s);
 }
 
-static void a_child_that_no_other_node_can_run_is_kept(void **state) {
-  (void)state;
+static void a_child_that_no_other_node_can_run_is_kept(void **) {
   hs *s = hs_world(6, 3);
   drain x;
   s->n[0].lacks = s->n[2].lacks = HS_KIND('o');
@@ -102,8 +98,7 @@ static void a_child_that_no_other_node_can_run_is_kept(void **state) {
   hs_free(s);
 }
 
-static void the_last_nodes_run_all_though_they_are_drained(void **state) {
-  (void)state;
+static void the_last_nodes_run_all_though_they_are_drained(void **) {
   hs *s = world("cold_swap");
   drain x, y, z;
   assert_int_equal(begin(s, 1, &x), 0);
@@ -122,8 +117,7 @@ static void the_last_nodes_run_all_though_they_are_drained(void **state) {
   hs_free(s);
 }
 
-static void a_drain_ends_when_nobody_is_left_to_take_the_children(void **state) {
-  (void)state;
+static void a_drain_ends_when_nobody_is_left_to_take_the_children(void **) {
   hs *s = hs_world(7, 2);
   drain x;
   hs_start_all(s, 0, 0, KIDS, "ok");
@@ -137,8 +131,7 @@ static void a_drain_ends_when_nobody_is_left_to_take_the_children(void **state) 
   hs_free(s);
 }
 
-static void a_drain_waits_for_its_only_target_while_that_is_stalled(void **state) {
-  (void)state;
+static void a_drain_waits_for_its_only_target_while_that_is_stalled(void **) {
   hs *s = hs_world(7, 2);
   drain x;
   hs_start_all(s, 0, 0, KIDS, "ok");
@@ -151,8 +144,7 @@ static void a_drain_waits_for_its_only_target_while_that_is_stalled(void **state
   hs_free(s);
 }
 
-static void a_drain_can_be_called_off(void **state) {
-  (void)state;
+static void a_drain_can_be_called_off(void **) {
   hs *s = world("hot_swap handover=true");
   drain x;
   assert_int_equal(begin(s, 1, &x), 0);
@@ -168,8 +160,7 @@ static void a_drain_can_be_called_off(void **state) {
 
 /* What members have said of the view before counts for no later one, or a child could begin twice.
  */
-static void no_view_comes_back(void **state) {
-  (void)state;
+static void no_view_comes_back(void **) {
   hs *s = world("cold_swap");
   drain x;
   uint64_t before = s->n[0].hub->view.hash;

@@ -314,9 +314,8 @@ static void judge(history *h, uint64_t seed) {
     }
 }
 
-static bool all_done(hs *s, void *arg) {
+static bool all_done(hs *, void *arg) {
   const history *h = arg;
-  (void)s;
   for (int i = 0; i < h->count; i++)
     if (h->e[i].kind != EXIT && !h->e[i].unknown && !h->e[i].op.done) return false;
   return true;
@@ -386,23 +385,19 @@ static void many(int kinds) {
   }
 }
 
-static void nodes_come_and_go(void **state) {
-  (void)state;
+static void nodes_come_and_go(void **) {
   many(0);
 }
 
-static void views_split_and_heal(void **state) {
-  (void)state;
+static void views_split_and_heal(void **) {
   many(1);
 }
 
-static void hubs_come_and_go(void **state) {
-  (void)state;
+static void hubs_come_and_go(void **) {
   many(2);
 }
 
-static void all_of_it(void **state) {
-  (void)state;
+static void all_of_it(void **) {
   many(3);
 }
 

@@ -7,12 +7,8 @@
 
 enum { FIRST = PH_M_HUB_FIRST, TYPES = 40 };
 
-static void refuse(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spec *spec,
-                   uint64_t token) {
+static void refuse(void *ctx, ph_hub *hub, const char *, size_t, const ph_spec *, uint64_t token) {
   hs_node *node = ctx;
-  (void)id;
-  (void)n;
-  (void)spec;
   ph_hub_started(hub, token, 0, ph_reason_str(&node->node.sys, "no", 2));
 }
 
@@ -208,13 +204,11 @@ static void flood(uint64_t seed, bool has_hub) {
   hs_free(s);
 }
 
-static void a_member_that_lies(void **state) {
-  (void)state;
+static void a_member_that_lies(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) flood(seed, true);
 }
 
-static void a_node_without_the_hub_that_lies(void **state) {
-  (void)state;
+static void a_node_without_the_hub_that_lies(void **) {
   for (uint64_t seed = 101; seed <= 110; seed += te_stride()) flood(seed, false);
 }
 
@@ -254,19 +248,16 @@ static void small_questions(bool greetings) {
   hs_free(s);
 }
 
-static void a_flood_of_digests(void **state) {
-  (void)state;
+static void a_flood_of_digests(void **) {
   small_questions(false);
 }
 
-static void a_flood_of_greetings(void **state) {
-  (void)state;
+static void a_flood_of_greetings(void **) {
   small_questions(true);
 }
 
 /* tables of nodes that were never there, with no row to use them */
-static void a_flood_of_names(void **state) {
-  (void)state;
+static void a_flood_of_names(void **) {
   enum { FRAMES = 60, NAMES = 2000 };
   hs *s = hs_new(32);
   ph_buf b;
@@ -304,8 +295,7 @@ static void a_flood_of_names(void **state) {
 }
 
 /* Words about moves that are not under way, of children that are known here, or not */
-static void a_member_that_talks_of_other_moves(void **state) {
-  (void)state;
+static void a_member_that_talks_of_other_moves(void **) {
   hs *s = hs_world(33, 2);
   hs_start_all(s, 0, 0, 20, "ok");
   ph_hub *h = s->n[1].hub;
@@ -332,8 +322,7 @@ static void a_member_that_talks_of_other_moves(void **state) {
 }
 
 /* The largest number is no number of a start: it could never end. */
-static void a_start_that_could_never_end(void **state) {
-  (void)state;
+static void a_start_that_could_never_end(void **) {
   hs *s = hs_world(34, 2);
   hs_op o;
   int id = 0;

@@ -3,8 +3,7 @@
 /* One hub on one to five simulated nodes: starts, stops, failures of nodes and links. */
 #include "hubsim.h"
 
-static void members_come_by_name(void **state) {
-  (void)state;
+static void members_come_by_name(void **) {
   hs *s = hs_world(1, 12);
   for (int i = 0; i < s->count; i++) {
     int n = 0;
@@ -18,8 +17,7 @@ static void members_come_by_name(void **state) {
   hs_free(s);
 }
 
-static void starts_and_stops_on_one_node(void **state) {
-  (void)state;
+static void starts_and_stops_on_one_node(void **) {
   hs *s = hs_world(1, 1);
   hs_start_all(s, 0, 0, 10000, "ok");
   hs_rest(s, 10000);
@@ -28,8 +26,7 @@ static void starts_and_stops_on_one_node(void **state) {
   hs_free(s);
 }
 
-static void three_nodes_share(void **state) {
-  (void)state;
+static void three_nodes_share(void **) {
   hs *s = hs_world(2, 3);
   hs_start_all(s, 0, 0, 3000, "ok");
   hs_rest(s, 3000);
@@ -41,8 +38,7 @@ static void three_nodes_share(void **state) {
 }
 
 /* promise 1: the instant it resolves, any one dies */
-static void crash_after_an_awaited_start(void **state) {
-  (void)state;
+static void crash_after_an_awaited_start(void **) {
   for (int victim = 0; victim < 3; victim++)
     for (uint64_t seed = 0; seed < 10; seed++) {
       hs *s = hs_world(100 + seed, 3);
@@ -59,8 +55,7 @@ static void crash_after_an_awaited_start(void **state) {
     }
 }
 
-static void crash_during_an_awaited_start(void **state) {
-  (void)state;
+static void crash_during_an_awaited_start(void **) {
   for (int victim = 1; victim < 3; victim++)
     for (uint64_t us = 0; us < 3000; us += 100) {
       hs *s = hs_world(200 + us, 3);
@@ -84,8 +79,7 @@ static void crash_during_an_awaited_start(void **state) {
     }
 }
 
-static void a_node_joins(void **state) {
-  (void)state;
+static void a_node_joins(void **) {
   hs *s = hs_world(3, 2);
   hs_start_all(s, 1, 0, 2000, "ok");
   hs_mark(s);
@@ -100,8 +94,7 @@ static void a_node_joins(void **state) {
   hs_free(s);
 }
 
-static void a_hub_leaves(void **state) {
-  (void)state;
+static void a_hub_leaves(void **) {
   hs *s = hs_world(4, 3);
   hs_start_all(s, 2, 0, 1000, "ok");
   hs_mark(s);
@@ -114,14 +107,12 @@ static void a_hub_leaves(void **state) {
   hs_free(s);
 }
 
-static bool has_left(hs *s, void *arg) {
-  (void)arg;
+static bool has_left(hs *s, void *) {
   return s->n[1].stopped;
 }
 
 /* ... even if a start function never ends there, and nothing else happens */
-static void a_hub_leaves_in_time(void **state) {
-  (void)state;
+static void a_hub_leaves_in_time(void **) {
   hs *s = hs_new(9);
   hs_op o;
   hs_strategy(s, PH_SYNCHRONIZATION, "pubsub sync_interval=300000");
@@ -139,8 +130,7 @@ static void a_hub_leaves_in_time(void **state) {
   hs_free(s);
 }
 
-static void all_hubs_leave_at_once(void **state) {
-  (void)state;
+static void all_hubs_leave_at_once(void **) {
   hs *s = hs_world(40, 3);
   hs_start_all(s, 0, 0, 300, "ok");
   for (int i = 0; i < 3; i++) hs_leave(s, i);
@@ -150,8 +140,7 @@ static void all_hubs_leave_at_once(void **state) {
   hs_free(s);
 }
 
-static void failing_starts_are_errors_and_run_nowhere(void **state) {
-  (void)state;
+static void failing_starts_are_errors_and_run_nowhere(void **) {
   hs *s = hs_world(5, 3);
   hs_op o;
   assert_int_equal(hs_start(s, 0, &o, 0, 100, "fail", "permanent"), 0);
@@ -169,8 +158,7 @@ static void failing_starts_are_errors_and_run_nowhere(void **state) {
   hs_free(s);
 }
 
-static void an_id_is_started_once(void **state) {
-  (void)state;
+static void an_id_is_started_once(void **) {
   hs *s = hs_world(6, 3);
   hs_op a, b;
   hs_start_all(s, 0, 0, 10, "ok");
@@ -205,8 +193,7 @@ static void an_id_is_started_once(void **state) {
   hs_free(s);
 }
 
-static void timeouts_withdraw(void **state) {
-  (void)state;
+static void timeouts_withdraw(void **) {
   hs *s = hs_world(7, 3);
   hs_op o;
   hs_options.timeout = 100;
@@ -229,8 +216,7 @@ static void timeouts_withdraw(void **state) {
   hs_free(s);
 }
 
-static void rollback_stops_what_had_started(void **state) {
-  (void)state;
+static void rollback_stops_what_had_started(void **) {
   hs *s = hs_world(8, 3);
   hs_op a, b;
   hs_op earlier; /* it wins, so that one start of the batch fails */
@@ -252,8 +238,7 @@ static void rollback_stops_what_had_started(void **state) {
   hs_free(s);
 }
 
-static void stopping_what_is_not_there(void **state) {
-  (void)state;
+static void stopping_what_is_not_there(void **) {
   hs *s = hs_world(9, 2);
   hs_op o;
   hs_start_all(s, 0, 0, 2, "ok");
@@ -270,8 +255,7 @@ static void stopping_what_is_not_there(void **state) {
   hs_free(s);
 }
 
-static void children_are_restarted(void **state) {
-  (void)state;
+static void children_are_restarted(void **) {
   hs *s = hs_world(10, 2);
   hs_start_all(s, 0, 0, 4, "ok");
   hs_ms(s, 10);
@@ -299,8 +283,7 @@ static void children_are_restarted(void **state) {
   hs_free(s);
 }
 
-static void a_deaf_child_is_killed(void **state) {
-  (void)state;
+static void a_deaf_child_is_killed(void **) {
   hs *s = hs_world(11, 1);
   hs_op o;
   hs_start_all(s, 0, 0, 3, "deaf");
@@ -315,8 +298,7 @@ static void a_deaf_child_is_killed(void **state) {
 }
 
 /* both sides run everything; after the heal each child runs once again */
-static void a_cut_and_a_heal(void **state) {
-  (void)state;
+static void a_cut_and_a_heal(void **) {
   for (uint64_t seed = 0; seed < 5; seed++) {
     hs *s = hs_world(300 + seed, 3);
     hs_start_all(s, 0, 0, 500, "ok");
@@ -335,8 +317,7 @@ static void a_cut_and_a_heal(void **state) {
   }
 }
 
-static void links_break_and_come_back(void **state) {
-  (void)state;
+static void links_break_and_come_back(void **) {
   hs *s = hs_world(12, 3);
   hs_op o;
   assert_int_equal(hs_start(s, 0, &o, 0, 3000, "ok", "permanent"), 0);
@@ -351,8 +332,7 @@ static void links_break_and_come_back(void **state) {
   hs_free(s);
 }
 
-static void links_break_while_children_move(void **state) {
-  (void)state;
+static void links_break_while_children_move(void **) {
   for (uint64_t seed = 0; seed < te_seeds(40); seed++) {
     hs *s = hs_world(2000 + seed, 3);
     hs_start_all(s, 0, 0, 300, "ok");
@@ -367,8 +347,7 @@ static void links_break_while_children_move(void **state) {
   }
 }
 
-static void groups_that_meet_merge(void **state) {
-  (void)state;
+static void groups_that_meet_merge(void **) {
   hs *s = hs_new(13);
   for (int i = 0; i < 4; i++) hs_add_alone(s);
   hs_join(s, 1, 0);
@@ -382,8 +361,7 @@ static void groups_that_meet_merge(void **state) {
 }
 
 /* random joins, leaves, crashes, cuts, starts and stops; what was answered holds in the end */
-static void random_faults(void **state) {
-  (void)state;
+static void random_faults(void **) {
   const char *from_seed = getenv("HUB_SEED"), *seeds = getenv("HUB_SEEDS"); /* to look for more */
   uint64_t first = from_seed ? strtoull(from_seed, NULL, 10) : 0;
   uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_seeds(40);
@@ -428,8 +406,7 @@ static void random_faults(void **state) {
 }
 
 /* It has asked for more starts than there are numbers for its time. */
-static void a_hub_uses_no_number_of_the_last_one(void **state) {
-  (void)state;
+static void a_hub_uses_no_number_of_the_last_one(void **) {
   hs *s = hs_world(1, 1);
   s->n[0].hub->requests.next_start += UINT64_C(5) << 20;
   uint64_t used = s->n[0].hub->requests.next_start;

@@ -17,26 +17,22 @@ static void save(void *ctx, hs_kid *k, const ph_bytes *ended) {
     (k->heard ? x->right : x->wrong)[k->id]++;
 }
 
-static bool all_stopped(hs *s, void *arg) {
-  (void)arg;
+static bool all_stopped(hs *s, void *) {
   for (int i = 0; i < s->count; i++)
     if (!s->n[i].stopped) return false;
   return true;
 }
 
-static bool has_stopped(hs *s, void *arg) {
-  (void)s;
+static bool has_stopped(hs *, void *arg) {
   return ((hs_node *)arg)->stopped;
 }
 
-static bool one_moves(hs *s, void *arg) {
-  (void)arg;
+static bool one_moves(hs *s, void *) {
   return s->n[1].hub->moves.count > 0;
 }
 
 /* Children are on their way to a third node when all three leave. */
-static void only_those_with_a_state_save_it(void **state) {
-  (void)state;
+static void only_those_with_a_state_save_it(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = hs_new(seed);
     saved x = {0};
@@ -74,8 +70,7 @@ static void hear(void *ctx, hs_kid *k, ph_msg *m) {
 }
 
 /* They read now and then only. */
-static void all_that_was_accepted_is_read(void **state) {
-  (void)state;
+static void all_that_was_accepted_is_read(void **) {
   for (int nodes = 1; nodes <= 3; nodes++) {
     hs *s = hs_world(100 + (uint64_t)nodes, nodes);
     heard x = {.s = s};
@@ -90,8 +85,7 @@ static void all_that_was_accepted_is_read(void **state) {
   }
 }
 
-static void what_follows_from_that_is_read_too(void **state) {
-  (void)state;
+static void what_follows_from_that_is_read_too(void **) {
   hs *s = hs_world(110, 1);
   heard x = {.s = s, .passes_on = true};
   s->hooks = (hs_hooks){.ctx = &x, .message = hear};
@@ -105,8 +99,7 @@ static void what_follows_from_that_is_read_too(void **state) {
 }
 
 /* One that does not read is given its `shutdown` of 5 s, and that once. */
-static void nobody_waits_twice_for_a_hung_one(void **state) {
-  (void)state;
+static void nobody_waits_twice_for_a_hung_one(void **) {
   hs *s = hs_world(120, 1);
   hs_start_all(s, 0, 0, KIDS, "hung");
   for (int id = 0; id < KIDS; id++) hs_cast(s, 0, id, 0);
@@ -117,8 +110,7 @@ static void nobody_waits_twice_for_a_hung_one(void **state) {
 }
 
 /* The end of its reading must not signal the dead process, whose stage would then outlive it. */
-static void a_child_may_exit_while_it_stops_and_reads(void **state) {
-  (void)state;
+static void a_child_may_exit_while_it_stops_and_reads(void **) {
   hs *s = hs_world(121, 1);
   hs_start_all(s, 0, 0, 1, "hung");
   hs_cast(s, 0, 0, 0);
@@ -139,8 +131,7 @@ static bool sees_one_or_has_stopped(hs *s, void *arg) {
 }
 
 /* Until the other node has said that it has no hub, this one is not the last. */
-static void a_node_that_passes_by_does_not_end_the_limit_for_a_hung_one(void **state) {
-  (void)state;
+static void a_node_that_passes_by_does_not_end_the_limit_for_a_hung_one(void **) {
   hs *s = hs_world(125, 1);
   hs_start_all(s, 0, 0, 1, "hung");
   hs_cast(s, 0, 0, 0);
@@ -158,8 +149,7 @@ static void a_node_that_passes_by_does_not_end_the_limit_for_a_hung_one(void **s
 
 /* The leave takes 5 s, for the children ignore `shutdown`. In its last moments another node comes.
  */
-static void a_node_that_comes_into_view_is_waited_for(void **state) {
-  (void)state;
+static void a_node_that_comes_into_view_is_waited_for(void **) {
   int seen = 0;
   for (uint64_t ms = 4700; ms < 5000; ms += 10) {
     hs *s = hs_world(ms, 1);
@@ -182,8 +172,7 @@ static void a_node_that_comes_into_view_is_waited_for(void **state) {
 }
 
 /* The Lua of one node is busy, so it never says whether it has the hub. Others say so at once. */
-static void nodes_that_come_do_not_renew_the_wait_for_a_busy_one(void **state) {
-  (void)state;
+static void nodes_that_come_do_not_renew_the_wait_for_a_busy_one(void **) {
   hs *s = hs_world(130, 1);
   hs_start_all(s, 0, 0, KIDS, "ok");
   int busy = hs_add_bare(s);
@@ -205,9 +194,8 @@ typedef struct lines {
   char last[160];
 } lines;
 
-static void keep(void *ctx, hs_node *n, int level, const char *line) {
+static void keep(void *ctx, hs_node *, int level, const char *line) {
   lines *x = ctx;
-  (void)n;
   if (level > PH_LOG_WARN || !strstr(line, x->about)) return;
   x->count++;
   snprintf(x->last, sizeof x->last, "%s", line);
@@ -215,8 +203,7 @@ static void keep(void *ctx, hs_node *n, int level, const char *line) {
 
 /* Static children start again with the next node whose program names them. If all leave at once,
  * each of them may be the last one. */
-static void the_last_node_says_how_many_it_forgets(void **state) {
-  (void)state;
+static void the_last_node_says_how_many_it_forgets(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = hs_world(200 + seed, 3);
     lines x = {.about = "will not be restarted"};
@@ -240,14 +227,12 @@ static void the_last_node_says_how_many_it_forgets(void **state) {
   }
 }
 
-static bool some_hold(hs *s, void *arg) {
-  (void)arg;
+static bool some_hold(hs *s, void *) {
   return !ph_list_empty(&s->n[1].hub->moves.holding);
 }
 
 /* Two hubs meet that have the same static children. One is about to give way when both leave. */
-static void children_that_give_way_end_with_the_last_node(void **state) {
-  (void)state;
+static void children_that_give_way_end_with_the_last_node(void **) {
   int held = 0;
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = hs_new(300 + seed);

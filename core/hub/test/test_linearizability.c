@@ -26,99 +26,84 @@ enum { NONE = 0, RANDOM_OPS = 7, RANDOM_HISTORIES = 20000 };
     assert_int_equal(found ? found - ops + 1 : NONE, culprit);                                     \
   } while (0)
 
-static void accepts_a_sequential_life_cycle(void **state) {
-  (void)state;
+static void accepts_a_sequential_life_cycle(void **) {
   assert_null(lin_check(NULL, 0));
   EXPECT(NONE, REFUSED(READ, 1, 2), START(3, 4), REFUSED(START, 5, 6), INCREMENT(7, 8, 0, 0),
          READ(9, 10, 1, 4), STOP(11, 12), REFUSED(STOP, 13, 14), START(15, 16), READ(17, 18, 0, 0));
 }
 
-static void accepts_overlapping_operations_in_either_order(void **state) {
-  (void)state;
+static void accepts_overlapping_operations_in_either_order(void **) {
   EXPECT(NONE, START(1, 2), INCREMENT(3, 6, 1, 3), INCREMENT(4, 5, 0, 0));
   EXPECT(NONE, START(1, 2), INCREMENT(3, 8, 0, 0), READ(4, 5, 0, 0), READ(6, 7, 1, 2));
 }
 
-static void rejects_a_lost_write(void **state) {
-  (void)state;
+static void rejects_a_lost_write(void **) {
   EXPECT(3, START(1, 2), INCREMENT(3, 4, 0, 0), INCREMENT(5, 6, 0, 0));
 }
 
-static void rejects_a_lost_write_that_an_unknown_one_has_replaced(void **state) {
-  (void)state;
+static void rejects_a_lost_write_that_an_unknown_one_has_replaced(void **) {
   EXPECT(4, START(1, 2), INCREMENT(3, 4, 0, 0), UNKNOWN(INCREMENT, 5, 6), READ(7, 8, 1, 3));
 }
 
-static void rejects_two_instances_that_both_acknowledge(void **state) {
-  (void)state;
+static void rejects_two_instances_that_both_acknowledge(void **) {
   EXPECT(3, START(1, 2), INCREMENT(3, 5, 0, 0), INCREMENT(4, 6, 0, 0));
 }
 
-static void rejects_a_stale_read(void **state) {
-  (void)state;
+static void rejects_a_stale_read(void **) {
   EXPECT(3, START(1, 2), INCREMENT(3, 4, 0, 0), READ(5, 6, 0, 0));
   EXPECT(4, START(1, 2), INCREMENT(3, 8, 0, 0), READ(4, 5, 1, 2), READ(6, 7, 0, 0));
 }
 
-static void rejects_a_state_that_nobody_has_written_yet(void **state) {
-  (void)state;
+static void rejects_a_state_that_nobody_has_written_yet(void **) {
   EXPECT(2, START(1, 2), READ(3, 4, 1, 3), UNKNOWN(INCREMENT, 5, 6));
   EXPECT(2, START(1, 2), READ(3, 4, 1, 99));
   EXPECT(3, START(1, 2), UNKNOWN(READ, 3, 4), READ(5, 6, 1, 2));
 }
 
-static void an_unknown_write_takes_effect_late_or_never(void **state) {
-  (void)state;
+static void an_unknown_write_takes_effect_late_or_never(void **) {
   EXPECT(NONE, START(1, 2), UNKNOWN(INCREMENT, 3, 4), READ(5, 6, 0, 0));
   EXPECT(NONE, START(1, 2), UNKNOWN(INCREMENT, 3, 4), READ(5, 6, 0, 0), READ(7, 8, 1, 2));
   EXPECT(NONE, START(1, 2), UNKNOWN(INCREMENT, 3, 4), UNKNOWN(INCREMENT, 5, 6), READ(7, 8, 2, 2));
 }
 
-static void rejects_an_unknown_write_that_counts_twice_or_is_undone(void **state) {
-  (void)state;
+static void rejects_an_unknown_write_that_counts_twice_or_is_undone(void **) {
   EXPECT(3, START(1, 2), UNKNOWN(INCREMENT, 3, 4), READ(5, 6, 2, 2));
   EXPECT(4, START(1, 2), UNKNOWN(INCREMENT, 3, 4), READ(5, 6, 1, 2), READ(7, 8, 0, 0));
 }
 
-static void rejects_a_child_that_returns_after_its_stop(void **state) {
-  (void)state;
+static void rejects_a_child_that_returns_after_its_stop(void **) {
   EXPECT(3, START(1, 2), STOP(3, 4), READ(5, 6, 0, 0));
   EXPECT(5, START(1, 2), INCREMENT(3, 4, 0, 0), STOP(5, 6), START(7, 8), READ(9, 10, 1, 2));
 }
 
-static void rejects_a_child_that_vanishes(void **state) {
-  (void)state;
+static void rejects_a_child_that_vanishes(void **) {
   EXPECT(2, START(1, 2), REFUSED(READ, 3, 4));
   EXPECT(2, START(1, 2), REFUSED(STOP, 3, 4));
   EXPECT(2, START(1, 3), START(2, 4));
   EXPECT(3, UNKNOWN(START, 1, 2), INCREMENT(3, 4, 0, 0), REFUSED(READ, 5, 6));
 }
 
-static void an_unknown_start_or_stop_takes_effect_once(void **state) {
-  (void)state;
+static void an_unknown_start_or_stop_takes_effect_once(void **) {
   EXPECT(NONE, UNKNOWN(START, 1, 2), REFUSED(READ, 3, 4), READ(5, 6, 0, 0));
   EXPECT(3, UNKNOWN(START, 1, 2), STOP(3, 4), READ(5, 6, 0, 0));
   EXPECT(NONE, START(1, 2), UNKNOWN(STOP, 3, 4), READ(5, 6, 0, 0), START(7, 8));
   EXPECT(4, START(1, 2), UNKNOWN(STOP, 3, 4), START(5, 6), START(7, 8));
 }
 
-static void a_call_on_demand_starts_only_an_absent_child(void **state) {
-  (void)state;
+static void a_call_on_demand_starts_only_an_absent_child(void **) {
   EXPECT(NONE, ON_DEMAND(1, 2, 0, 0), ON_DEMAND(3, 4, 1, 1));
   EXPECT(2, ON_DEMAND(1, 2, 0, 0), ON_DEMAND(3, 4, 0, 0));
   EXPECT(3, ON_DEMAND(1, 2, 0, 0), UNKNOWN_ON_DEMAND(3, 4), READ(5, 6, 0, 0));
 }
 
-static void a_call_on_demand_starts_again_only_while_it_waits(void **state) {
-  (void)state;
+static void a_call_on_demand_starts_again_only_while_it_waits(void **) {
   EXPECT(NONE, ON_DEMAND(1, 6, 0, 0), STOP(2, 3), STOP(4, 5));
   EXPECT(3, ON_DEMAND(1, 2, 0, 0), STOP(3, 4), READ(5, 6, 0, 0));
   EXPECT(NONE, UNKNOWN_ON_DEMAND(1, 6), STOP(2, 3), STOP(4, 5), STOP(7, 8));
   EXPECT(3, UNKNOWN_ON_DEMAND(1, 2), STOP(3, 4), STOP(5, 6));
 }
 
-static void a_child_that_has_finished_never_falls_back(void **state) {
-  (void)state;
+static void a_child_that_has_finished_never_falls_back(void **) {
   EXPECT(NONE, START(1, 2), FINISH(3, 4, 0, 0), READ(5, 6, 1, 2), ON_DEMAND(7, 8, 0, 0));
   EXPECT(4, START(1, 2), INCREMENT(3, 4, 0, 0), FINISH(5, 6, 1, 2), FINISH(7, 8, 1, 2));
   EXPECT(4, START(1, 2), FINISH(3, 4, 0, 0), REFUSED(READ, 5, 6), READ(7, 8, 1, 2));
@@ -186,8 +171,7 @@ static void draw_history(te *t, lin_op *ops) {
   }
 }
 
-static void agrees_with_an_exhaustive_search(void **state) {
-  (void)state;
+static void agrees_with_an_exhaustive_search(void **) {
   int verdicts[2] = {0, 0};
   for (uint64_t seed = 1; seed <= RANDOM_HISTORIES; seed += te_stride()) {
     te t;
@@ -203,9 +187,8 @@ static void agrees_with_an_exhaustive_search(void **state) {
 }
 
 /* A search through their subsets would not end. */
-static void handles_hundreds_of_unknown_outcomes(void **state) {
+static void handles_hundreds_of_unknown_outcomes(void **) {
   enum { UNKNOWNS = 800 };
-  (void)state;
   static lin_op ops[UNKNOWNS + 2] = {START(1, 2)};
   for (uint32_t i = 1; i <= UNKNOWNS; i++)
     ops[i] = (lin_op){.kind = (lin_kind)(i % 4), .invoked = 2 * i + 1, .returned = 2 * i + 2};

@@ -71,8 +71,7 @@ static bool scenario(long n, bool rest) {
   return tripped;
 }
 
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void each_allocation_may_fail(void **) {
   const char *from = getenv("OOM_FROM");
   long step = te_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
   for (long n = from ? atol(from) : 1; scenario(n, false); n += step) {
@@ -80,8 +79,7 @@ static void each_allocation_may_fail(void **state) {
 }
 
 /* and all those after it, for a while */
-static void there_may_be_no_memory_at_all_for_a_while(void **state) {
-  (void)state;
+static void there_may_be_no_memory_at_all_for_a_while(void **) {
   for (long n = 1; scenario(n, true); n += 7) {
   }
 }
@@ -112,8 +110,7 @@ static bool refusals(long n, bool rest) {
   return tripped;
 }
 
-static void what_was_refused_is_withdrawn_whatever_fails(void **state) {
-  (void)state;
+static void what_was_refused_is_withdrawn_whatever_fails(void **) {
   long step = te_slower() > 3 ? 7 : 1;
   for (long n = 1; refusals(n, false); n += step) {
   }
@@ -121,8 +118,7 @@ static void what_was_refused_is_withdrawn_whatever_fails(void **state) {
   }
 }
 
-static bool all_are_read(hs *s, void *arg) {
-  (void)arg;
+static bool all_are_read(hs *s, void *) {
   for (int id = 0; id < FEW; id++) {
     char text[16];
     ph_pid pid;
@@ -151,8 +147,7 @@ static bool lone_hub(long n) {
   return tripped;
 }
 
-static void a_lone_hub_finds_its_active_instances(void **state) {
-  (void)state;
+static void a_lone_hub_finds_its_active_instances(void **) {
   for (long n = 1; lone_hub(n); n++) {
   }
 }

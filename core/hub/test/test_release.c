@@ -24,8 +24,7 @@ static void expect(hs *s, const char *what) {
   assert_true(is(s, copy));
 }
 
-static void a_higher_list_changes_the_children(void **state) {
-  (void)state;
+static void a_higher_list_changes_the_children(void **) {
   for (int nodes = 1; nodes <= 4; nodes++) {
     hs *s = hs_world(10 + (uint64_t)nodes, nodes);
     for (int i = 0; i < nodes; i++) hs_release(s, i, 0, 0, "oooo--");
@@ -40,8 +39,7 @@ static void a_higher_list_changes_the_children(void **state) {
   }
 }
 
-static void a_lower_list_changes_nothing(void **state) {
-  (void)state;
+static void a_lower_list_changes_nothing(void **) {
   hs *s = hs_world(20, 3);
   hs_release(s, 0, 0, 2, "ol--");
   expect(s, "ol--");
@@ -58,8 +56,7 @@ static void a_lower_list_changes_nothing(void **state) {
   hs_free(s);
 }
 
-static void a_rollback_has_a_higher_number(void **state) {
-  (void)state;
+static void a_rollback_has_a_higher_number(void **) {
   hs *s = hs_world(30, 2);
   hs_release(s, 0, 0, 1, "oo-");
   expect(s, "oo-");
@@ -70,8 +67,7 @@ static void a_rollback_has_a_higher_number(void **state) {
   hs_free(s);
 }
 
-static void a_stop_lasts_until_the_spec_changes(void **state) {
-  (void)state;
+static void a_stop_lasts_until_the_spec_changes(void **) {
   hs *s = hs_world(40, 3);
   hs_release(s, 0, 0, 1, "oooo");
   expect(s, "oooo");
@@ -89,8 +85,7 @@ static void a_stop_lasts_until_the_spec_changes(void **state) {
   hs_free(s);
 }
 
-static void a_late_stop_ends_no_child_of_a_later_list(void **state) {
-  (void)state;
+static void a_late_stop_ends_no_child_of_a_later_list(void **) {
   hs *s = hs_world(45, 3);
   hs_op o;
   int arbiter = hs_home(s, "c0", 2, 0), asks = (arbiter + 1) % 3, other = (arbiter + 2) % 3;
@@ -111,8 +106,7 @@ static void a_late_stop_ends_no_child_of_a_later_list(void **state) {
 }
 
 /* The node that was cut off has neither seen the stop end nor the list that ended it. */
-static void a_stop_that_is_over_does_not_come_back(void **state) {
-  (void)state;
+static void a_stop_that_is_over_does_not_come_back(void **) {
   hs *s = hs_world(50, 4);
   hs_release(s, 0, 0, 1, "oo");
   expect(s, "oo");
@@ -130,8 +124,7 @@ static void a_stop_that_is_over_does_not_come_back(void **state) {
   hs_free(s);
 }
 
-static void lists_of_two_sides_meet(void **state) {
-  (void)state;
+static void lists_of_two_sides_meet(void **) {
   hs *s = hs_world(60, 4);
   hs_release(s, 0, 0, 1, "ooo-");
   expect(s, "ooo-");
@@ -147,13 +140,11 @@ static void lists_of_two_sides_meet(void **state) {
   hs_free(s);
 }
 
-static void count_warning(void *ctx, hs_node *n, int level, const char *line) {
-  (void)n;
+static void count_warning(void *ctx, hs_node *, int level, const char *line) {
   *(int *)ctx += level == PH_LOG_WARN && strstr(line, "child_specs_version 1;") != NULL;
 }
 
-static void another_list_of_one_version_is_logged(void **state) {
-  (void)state;
+static void another_list_of_one_version_is_logged(void **) {
   hs *s = hs_world(70, 3);
   int warnings = 0;
   s->hooks.ctx = &warnings;
@@ -168,8 +159,7 @@ static void another_list_of_one_version_is_logged(void **state) {
 }
 
 /* What a program has started itself is its own, whatever a list says of that id. */
-static void lists_leave_other_children_alone(void **state) {
-  (void)state;
+static void lists_leave_other_children_alone(void **) {
   hs *s = hs_world(80, 2);
   hs_start_all(s, 0, 0, 2, "ok");
   hs_release(s, 0, 0, 1, "l-l");

@@ -35,8 +35,7 @@ static size_t running(hs *s) {
   return (size_t)s->running;
 }
 
-static void starts_and_stops_go_in_slices(void **state) {
-  (void)state;
+static void starts_and_stops_go_in_slices(void **) {
   hs *s = hs_world(1, 1);
   hs_op o;
   assert_int_equal(hs_start(s, 0, &o, 0, CHILDREN, "ok", "permanent"), 0);
@@ -58,8 +57,7 @@ static size_t known_to_newcomer(hs *s) {
   return ph_hub_count(s->n[1].hub);
 }
 
-static void a_join_and_a_failover_go_in_slices(void **state) {
-  (void)state;
+static void a_join_and_a_failover_go_in_slices(void **) {
   hs *s = hs_world(2, 1);
   hs_start_all(s, 0, 0, CHILDREN, "ok");
   hs_add(s);
@@ -71,21 +69,18 @@ static void a_join_and_a_failover_go_in_slices(void **state) {
   hs_free(s);
 }
 
-static bool is_scanning(hs *s, void *arg) {
-  (void)arg;
+static bool is_scanning(hs *s, void *) {
   return s->n[0].hub->reconcile.scan.at != NULL;
 }
 
-static void refuse_moves_of_ended(void *ctx, hs_node *n, const char *what, const char *about,
+static void refuse_moves_of_ended(void *, hs_node *n, const char *what, const char *about,
                                   size_t len) {
-  (void)ctx;
   if (strcmp(what, "a running child is to move") == 0)
     assert_non_null(ph_hub_find(n->hub, about, len));
 }
 
 /* The scan after a join comes to children whose end is still among the dirty rows. */
-static void children_that_have_ended_are_not_moved(void **state) {
-  (void)state;
+static void children_that_have_ended_are_not_moved(void **) {
   enum { SOME = 1500 };
   hs *s = hs_world(5, 1);
   hs_start_all(s, 0, 0, SOME, "ok");
@@ -100,8 +95,7 @@ static void children_that_have_ended_are_not_moved(void **state) {
   hs_free(s);
 }
 
-static void blocked_operations_ask_for_no_turns(void **state) {
-  (void)state;
+static void blocked_operations_ask_for_no_turns(void **) {
   enum { OPS = 600 };
   hs *s = hs_world(6, 1);
   ph_hub *h = s->n[0].hub;
@@ -127,8 +121,7 @@ static size_t rechecked(hs *s) {
   return s->n[0].hub->durable.peers.signals & PH_SIGNAL_RECHECK ? 0 : n;
 }
 
-static void writers_are_rechecked_in_slices(void **state) {
-  (void)state;
+static void writers_are_rechecked_in_slices(void **) {
   enum { DURABLE = 1500 };
   hs *s = hs_new(3);
   s->durable = true;
@@ -141,8 +134,7 @@ static void writers_are_rechecked_in_slices(void **state) {
 }
 
 /* Changes of the membership may follow each other faster than a recheck ends. */
-static void restarted_rechecks_reach_every_writer(void **state) {
-  (void)state;
+static void restarted_rechecks_reach_every_writer(void **) {
   enum { DURABLE = 600 };
   hs *s = hs_new(4);
   s->durable = true;

@@ -95,8 +95,7 @@ static ph_run run(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s, (void)reason;
+static void ended(ph_sys *, ph_proc *p, ph_bytes *) {
   ((listener *)p->data)->p = NULL;
 }
 
@@ -292,8 +291,7 @@ static void settle(world *w) {
   }
 }
 
-static void all_know_who_subscribes_after_any_faults(void **state) {
-  (void)state;
+static void all_know_who_subscribes_after_any_faults(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride()) {
     world *w = world_new(seed, NODES, 0);
     te *t = &w->s->te;
@@ -327,8 +325,7 @@ static bool all_have(hs *s, void *arg) {
 }
 
 /* The nodes stay in view of each other, but links break, and nodes are slow. */
-static void each_message_arrives_or_is_counted(void **state) {
-  (void)state;
+static void each_message_arrives_or_is_counted(void **) {
   uint64_t missed = 0, heard = 0;
   for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride()) {
     world *w = world_new(seed, 3, 10000);
@@ -374,8 +371,7 @@ static void away_for_long(bool breaks) {
   world_free(w);
 }
 
-static void one_that_was_away_for_long_is_told_everything_anew(void **state) {
-  (void)state;
+static void one_that_was_away_for_long_is_told_everything_anew(void **) {
   away_for_long(false);
   away_for_long(true);
 }

@@ -152,10 +152,9 @@ static int take_absence(ph_hub *h, ph_member *m) {
   return ph__on_nohub(h, m, &empty);
 }
 
-int ph__on_hearsay(ph_hub *h, ph_member *from, ph_reader *r) {
+int ph__on_hearsay(ph_hub *h, ph_member *, ph_reader *r) {
   ph_member *m;
   hearsay x;
-  (void)from;
   if (read_head(h, r, &m, &x.seals) || ph_r_uint(r, &x.started) || ph_r_uint(r, &x.since) ||
       ph_r_bool(r, &x.leaving) || ph_r_uint(r, &x.partitions) || ph_r_uint(r, &x.drains) ||
       ph_r_uint(r, &x.leases_left) || ph_r_bin(r, &x.strategies, &x.len, PH_STRATEGIES_MAX) ||

@@ -44,8 +44,7 @@ void ph_hub_seal_stalled(ph_hub *h) {
   ph__seals_wanted(h);
 }
 
-int ph__on_waits(ph_hub *h, ph_member *m, ph_reader *r) {
-  (void)r;
+int ph__on_waits(ph_hub *h, ph_member *m, ph_reader *) {
   if (m->phase == PH_OBSERVES) ph__seals_wanted(h);
   return 0;
 }

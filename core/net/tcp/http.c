@@ -121,12 +121,10 @@ static request *request_new(ph_http *h, struct MHD_Connection *c, const char *pa
   return q;
 }
 
-static void on_completed(void *ctx, struct MHD_Connection *c, void **slot,
-                         enum MHD_RequestTerminationCode code) {
+static void on_completed(void *ctx, struct MHD_Connection *, void **slot,
+                         enum MHD_RequestTerminationCode) {
   ph_http *h = ctx;
   request *q = *slot;
-  (void)c;
-  (void)code;
   if (!q) return;
   if (q->response) MHD_destroy_response(q->response);
   ph_list_remove(&q->list);
@@ -163,11 +161,9 @@ static void ask(ph_http *h, request *q, const char *method) {
 /* Called once the head of a request is there, for each part of its body, at its end, and again once
  * the connection is resumed. */
 static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const char *path,
-                                  const char *method, const char *version, const char *data,
-                                  size_t *size, void **slot) {
+                                  const char *method, const char *, const char *, size_t *size,
+                                  void **slot) {
   ph_http *h = ctx;
-  (void)version;
-  (void)data;
   if (!*slot) return (*slot = request_new(h, c, path)) ? MHD_YES : MHD_NO;
   request *q = *slot;
   if (*size) {
@@ -213,9 +209,7 @@ static void on_timer(uv_timer_t *t) {
   run(t->data);
 }
 
-static void on_readable(uv_poll_t *p, int status, int events) {
-  (void)status;
-  (void)events;
+static void on_readable(uv_poll_t *p, int, int) {
   run(p->data);
 }
 

@@ -81,9 +81,8 @@ static void on_pause_over(uv_timer_t *timer) {
 }
 
 /* One connection a call: at the limit of files, accept also fails when nobody waits. */
-static void on_readable(uv_poll_t *poll, int status, int events) {
+static void on_readable(uv_poll_t *poll, int, int) {
   ph__http_listener *l = poll->data;
-  (void)status, (void)events;
   int err = accept_one(l);
   if (lacks_files(err)) {
     ph__tcp_limit(l->loop->tcp);

@@ -335,12 +335,11 @@ static void *on_target(void *ctx, char *target, struct MHD_Connection *mhd) {
 
 /* Called after the head, for each part of the body, and then in each round until there is a
  * response. */
-static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const char *path,
+static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const char *,
                                   const char *method, const char *version, const char *data,
                                   size_t *size, void **slot) {
   ph_httpd *h = ctx;
   conn *c = *slot;
-  (void)path;
   if (!c) return MHD_NO;
   c->request.method = method;
   c->request.version = version;
@@ -363,10 +362,9 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
   return c->state == CLOSING ? MHD_NO : MHD_YES;
 }
 
-static void on_completed(void *ctx, struct MHD_Connection *mhd, void **slot,
-                         enum MHD_RequestTerminationCode code) {
+static void on_completed(void *ctx, struct MHD_Connection *, void **slot,
+                         enum MHD_RequestTerminationCode) {
   conn *c = *slot;
-  (void)mhd, (void)code;
   if (!c) return;
   PH_ASSERT(c->state != SUSPENDED);
   enter(ctx, c, c->state == WRITING ? IDLE : CLOSING);
@@ -429,8 +427,7 @@ static struct MHD_Response *file_response(const ph_httpd_file *file) {
   return response;
 }
 
-static ssize_t read_nothing(void *cls, uint64_t position, char *buffer, size_t size) {
-  (void)cls, (void)position, (void)buffer, (void)size;
+static ssize_t read_nothing(void *, uint64_t, char *, size_t) {
   return MHD_CONTENT_READER_END_OF_STREAM;
 }
 

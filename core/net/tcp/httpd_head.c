@@ -31,10 +31,8 @@ typedef struct visitor {
   void *ctx;
 } visitor;
 
-static enum MHD_Result visit(void *p, enum MHD_ValueKind kind, const char *name,
-                             const char *value) {
+static enum MHD_Result visit(void *p, enum MHD_ValueKind, const char *name, const char *value) {
   const visitor *v = p;
-  (void)kind;
   if (name != placeholder_name) v->fn(v->ctx, name, value ? value : "");
   return MHD_YES;
 }

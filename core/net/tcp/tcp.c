@@ -165,8 +165,7 @@ static int conn_broken(ph_conn *c) {
   return PH_ECLOSED;
 }
 
-static int op_write(ph_transport *tr, ph_conn *c, const void *p, size_t n) {
-  (void)tr;
+static int op_write(ph_transport *, ph_conn *c, const void *p, size_t n) {
   if (c->dial) return PH_ENOCONN;
   if (c->state != CONN_OPEN || c->broken) return PH_ECLOSED;
   if (n == 0) return 0;
@@ -186,8 +185,7 @@ static int op_write(ph_transport *tr, ph_conn *c, const void *p, size_t n) {
   return 0;
 }
 
-static size_t op_queued(ph_transport *tr, ph_conn *c) {
-  (void)tr;
+static size_t op_queued(ph_transport *, ph_conn *c) {
   return ph_buf_size(&c->out);
 }
 
@@ -252,8 +250,7 @@ static void on_poll(uv_poll_t *h, int status, int events) {
 
 /* A socket closed with unread bytes in it sends a reset, which can overtake what was written: so a
  * flushing close sends an end, reads until the other side's, and only then closes. */
-static void op_close(ph_transport *tr, ph_conn *c, int flush) {
-  (void)tr;
+static void op_close(ph_transport *, ph_conn *c, int flush) {
   if (c->state == CONN_OVER || c->state == CONN_FLUSHING) return;
   if (!flush || c->dial || c->broken) {
     ph__conn_free(c);
@@ -271,10 +268,9 @@ bool ph__tcp_flushing(const ph__tcp *t) {
   return false;
 }
 
-static void op_remote(ph_transport *tr, ph_conn *c, char *out, size_t size) {
+static void op_remote(ph_transport *, ph_conn *c, char *out, size_t size) {
   struct sockaddr_storage ss;
   socklen_t n = sizeof ss;
-  (void)tr;
   memset(&ss, 0, sizeof ss);
   if (!c->sock || getpeername(c->sock->fd, (struct sockaddr *)&ss, &n) < 0 ||
       getnameinfo((struct sockaddr *)&ss, n, out, (socklen_t)size, NULL, 0, NI_NUMERICHOST) != 0)
@@ -301,8 +297,7 @@ static int op_check_user(ph_transport *tr, ph_conn *c, bool only_asks, const cha
   return PH_ECOOKIE;
 }
 
-static bool op_is_loopback(ph_transport *tr, ph_conn *c) {
-  (void)tr;
+static bool op_is_loopback(ph_transport *, ph_conn *c) {
   return ph__peer_is_loopback(c->sock->fd);
 }
 
@@ -367,11 +362,9 @@ static void refuse(ph__tcp *t) {
   (void)err; /* it has its place in the heap */
 }
 
-static void on_listener(uv_poll_t *h, int status, int events) {
+static void on_listener(uv_poll_t *h, int, int) {
   ph__sock *s = h->data;
   ph__tcp *t = s->tcp;
-  (void)status;
-  (void)events;
   for (int i = 0; i < ACCEPTS && t->listener == s; i++) {
     int fd = accept_one(t);
     if (fd >= 0) {

@@ -7,10 +7,8 @@
 
 #include "net/tcp/tcp_int.h"
 
-static void on_readable(uv_poll_t *h, int status, int events) {
+static void on_readable(uv_poll_t *h, int, int) {
   ph_loop *l = h->data;
-  (void)status;
-  (void)events;
   l->traffic++;
   if (l->hooks.readable) l->hooks.readable(l->hooks.ctx);
   if (!(atomic_load(&l->seq) & 1)) return;

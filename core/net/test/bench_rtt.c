@@ -54,39 +54,26 @@ static void *on_accept(void *ctx, ph_conn *c) {
   return p;
 }
 
-static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
+static void on_dialled(void *, ph_conn *c, void *user, int err) {
   peer *p = user;
-  (void)ctx;
   check(err == 0, "dial");
   p->c = c;
   p->ready = true;
 }
 
-static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *bytes, size_t n) {
+static void on_data(void *, ph_conn *, void *user, const uint8_t *, size_t n) {
   peer *p = user;
-  (void)ctx;
-  (void)c;
-  (void)bytes;
   p->got += n;
   if (p->got >= SIZE) p->ready = true;
 }
 
-static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
-  (void)ctx;
-  (void)c;
-  (void)user;
-  (void)reason;
+static void on_close(void *, ph_conn *, void *, int) {
   exit(0);
 }
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
-  (void)ctx;
-  (void)c;
-  (void)user;
-}
+static void on_drain(void *, ph_conn *, void *) {}
 
-static uint64_t next_due(void *ctx) {
-  (void)ctx;
+static uint64_t next_due(void *) {
   return PH_NEVER;
 }
 

@@ -17,9 +17,8 @@
 
 #include "base/test/testenv.h"
 
-static inline uint64_t ne_now(void *ctx) {
+static inline uint64_t ne_now(void *) {
   struct timespec ts;
-  (void)ctx;
   clock_gettime(CLOCK_MONOTONIC, &ts);
   return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
 }

@@ -45,8 +45,7 @@ static void look_for(uint64_t ms) {
   for (uint64_t until = now + PH_MS(ms); now < until; ph__blocked_look(loop, now)) now += PH_MS(5);
 }
 
-static void a_block_is_told_when_it_is_over(void **state) {
-  (void)state;
+static void a_block_is_told_when_it_is_over(void **) {
   char what[16] = "x at a.lua:1";
   begin(what);
   look_for(3000);
@@ -62,8 +61,7 @@ static void a_block_is_told_when_it_is_over(void **state) {
   end();
 }
 
-static void one_that_lasts_is_told_in_growing_pauses(void **state) {
-  (void)state;
+static void one_that_lasts_is_told_in_growing_pauses(void **) {
   char what[16] = "x";
   begin(what);
   look_for(5000);
@@ -77,8 +75,7 @@ static void one_that_lasts_is_told_in_growing_pauses(void **state) {
   end();
 }
 
-static void where_nothing_is_blocked_nothing_is_told(void **state) {
-  (void)state;
+static void where_nothing_is_blocked_nothing_is_told(void **) {
   char what[16] = "";
   begin(what);
   look_for(30000);
@@ -94,8 +91,7 @@ static void where_nothing_is_blocked_nothing_is_told(void **state) {
   end();
 }
 
-static void time_in_which_the_os_process_was_stopped_does_not_count(void **state) {
-  (void)state;
+static void time_in_which_the_os_process_was_stopped_does_not_count(void **) {
   char what[16] = "x";
   begin(what);
   look_for(500);
@@ -107,8 +103,7 @@ static void time_in_which_the_os_process_was_stopped_does_not_count(void **state
   end();
 }
 
-static void a_program_with_a_loop_of_its_own_may_wait(void **state) {
-  (void)state;
+static void a_program_with_a_loop_of_its_own_may_wait(void **) {
   char what[16] = "x";
   begin(what);
   atomic_store(&loop->outer.away, true);
@@ -128,8 +123,7 @@ static void a_program_with_a_loop_of_its_own_may_wait(void **state) {
   end();
 }
 
-static void time_without_a_standby_does_not_count(void **state) {
-  (void)state;
+static void time_without_a_standby_does_not_count(void **) {
   char what[16] = "x";
   begin(what);
   look_for(900);
@@ -142,8 +136,7 @@ static void time_without_a_standby_does_not_count(void **state) {
   end();
 }
 
-static void a_copy_that_crashes_does_no_harm(void **state) {
-  (void)state;
+static void a_copy_that_crashes_does_no_harm(void **) {
   char what[16] = "crash";
   begin(what);
   look_for(2000);
@@ -160,8 +153,7 @@ static void a_copy_that_crashes_does_no_harm(void **state) {
 }
 
 /* Under valgrind, a process that exits rewinds its streams to the last byte that was taken. */
-static void the_copy_leaves_the_position_of_open_files_alone(void **state) {
-  (void)state;
+static void the_copy_leaves_the_position_of_open_files_alone(void **) {
   char what[16] = "x";
   FILE *file = tmpfile();
   assert_non_null(file);

@@ -42,21 +42,13 @@ enum { HANG_MS = 60000 }; /* only ends a test that hangs */
 static world *current;
 #define w (*current)
 
-static void *on_accept(void *ctx, ph_conn *c) {
-  (void)c;
+static void *on_accept(void *ctx, ph_conn *) {
   return ctx;
 }
 
-static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
-  (void)ctx;
-  (void)c;
-  (void)user;
-  (void)err;
-}
+static void on_dialled(void *, ph_conn *, void *, int) {}
 
-static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t n) {
-  (void)ctx;
-  (void)user;
+static void on_data(void *, ph_conn *c, void *, const uint8_t *p, size_t n) {
   atomic_fetch_add(&w.messages, 1);
   if (!pthread_equal(pthread_self(), w.interpreter)) atomic_fetch_add(&w.other_thread, 1);
   if (w.work_on_data) atomic_store(&w.work, true);
@@ -64,21 +56,11 @@ static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t 
   if (err < 0) abort();
 }
 
-static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
-  (void)ctx;
-  (void)c;
-  (void)user;
-  (void)reason;
-}
+static void on_close(void *, ph_conn *, void *, int) {}
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
-  (void)ctx;
-  (void)c;
-  (void)user;
-}
+static void on_drain(void *, ph_conn *, void *) {}
 
-static void turn(void *ctx) {
-  (void)ctx;
+static void turn(void *) {
   atomic_fetch_add(&w.turns, 1);
   for (uint64_t end = ne_now(NULL) + w.slow_turn; ne_now(NULL) < end;) {
   }
@@ -87,18 +69,15 @@ static void turn(void *ctx) {
   atomic_store(&w.due, PH_NEVER);
 }
 
-static uint64_t next_due(void *ctx) {
-  (void)ctx;
+static uint64_t next_due(void *) {
   return atomic_load(&w.due);
 }
 
-static bool work(void *ctx) {
-  (void)ctx;
+static bool work(void *) {
   return atomic_load(&w.work);
 }
 
-static void readable(void *ctx) {
-  (void)ctx;
+static void readable(void *) {
   atomic_fetch_add(&w.readable, 1);
   atomic_store(&w.work, true);
 }
@@ -200,8 +179,7 @@ static uint64_t client_stop(client *c) {
   return worst;
 }
 
-static void the_standby_answers_while_lua_is_busy(void **state) {
-  (void)state;
+static void the_standby_answers_while_lua_is_busy(void **) {
   begin(true);
   client *c = client_start(10000);
   uint64_t until = ne_now(NULL) + PH_MS(100) * (uint64_t)te_slower();
@@ -229,8 +207,7 @@ static void the_standby_answers_while_lua_is_busy(void **state) {
   end();
 }
 
-static void without_a_standby_the_loop_only_runs_in_poll(void **state) {
-  (void)state;
+static void without_a_standby_the_loop_only_runs_in_poll(void **) {
   begin(false);
   client *c = client_start(1000);
   busy(150);
@@ -240,8 +217,7 @@ static void without_a_standby_the_loop_only_runs_in_poll(void **state) {
   end();
 }
 
-static void the_standby_runs_timers_too(void **state) {
-  (void)state;
+static void the_standby_runs_timers_too(void **) {
   begin(true);
   uint64_t start = ne_now(NULL);
   ph_loop_lock(w.loop);
@@ -256,8 +232,7 @@ static void the_standby_runs_timers_too(void **state) {
   end();
 }
 
-static void lock_takes_the_loop_from_the_standby(void **state) {
-  (void)state;
+static void lock_takes_the_loop_from_the_standby(void **) {
   begin(true);
   client *c = client_start(0); /* without pause: the standby is always at it */
   uint64_t worst = 0, sum = 0, soonest = UINT64_MAX;
@@ -286,8 +261,7 @@ static void lock_takes_the_loop_from_the_standby(void **state) {
   end();
 }
 
-static void leaving_and_entering_are_cheap(void **state) {
-  (void)state;
+static void leaving_and_entering_are_cheap(void **) {
   begin(true);
   enum { N = 20000 };
   uint64_t start = ne_now(NULL), least = UINT64_MAX;
@@ -342,8 +316,7 @@ static void *measure_rest(void *arg) {
   return NULL;
 }
 
-static void nobody_wakes_while_the_interpreter_rests(void **state) {
-  (void)state;
+static void nobody_wakes_while_the_interpreter_rests(void **) {
   begin(false);
   pthread_t thread;
   long before = sum_of_threads();
@@ -365,8 +338,7 @@ static void nobody_wakes_while_the_interpreter_rests(void **state) {
   end();
 }
 
-static void a_short_absence_does_not_lose_the_standby(void **state) {
-  (void)state;
+static void a_short_absence_does_not_lose_the_standby(void **) {
   begin(true);
   for (int i = 0; i < 10; i++) {
     ph_loop_poll(w.loop, ne_now(NULL) + PH_MS(30)); /* it falls asleep */
@@ -379,15 +351,13 @@ static void a_short_absence_does_not_lose_the_standby(void **state) {
   end();
 }
 
-static void *wake_later(void *arg) {
-  (void)arg;
+static void *wake_later(void *) {
   usleep(50000);
   ph_loop_wake(w.loop);
   return NULL;
 }
 
-static void waking_ends_this_poll_or_the_next(void **state) {
-  (void)state;
+static void waking_ends_this_poll_or_the_next(void **) {
   begin(true);
   pthread_t thread;
   uint64_t start = ne_now(NULL);
@@ -406,8 +376,7 @@ static void waking_ends_this_poll_or_the_next(void **state) {
   end();
 }
 
-static void waits_until_the_time_given(void **state) {
-  (void)state;
+static void waits_until_the_time_given(void **) {
   begin(true);
   for (int i = 1; i <= 30; i += 7) {
     uint64_t start = ne_now(NULL), until = start + PH_MS((uint64_t)i) + 300000;
@@ -445,8 +414,7 @@ static void *nudge_main(void *arg) {
   return NULL;
 }
 
-static void a_timer_on_the_verge_does_not_lose_the_poll(void **state) {
-  (void)state;
+static void a_timer_on_the_verge_does_not_lose_the_poll(void **) {
   begin(false);
   w.slow_turn = 200000;
   for (uint64_t i = 0; i < 40; i++) {
@@ -464,8 +432,7 @@ static void a_timer_on_the_verge_does_not_lose_the_poll(void **state) {
   end();
 }
 
-static void work_ends_the_poll(void **state) {
-  (void)state;
+static void work_ends_the_poll(void **) {
   begin(true);
   atomic_store(&w.work, true);
   ph_loop_poll(w.loop, PH_NEVER);
@@ -489,8 +456,7 @@ static void on_signal(void *ctx, int signum) {
   atomic_store((atomic_int *)ctx, signum);
 }
 
-static void signals_end_the_poll_and_are_told_while_nobody_polls(void **state) {
-  (void)state;
+static void signals_end_the_poll_and_are_told_while_nobody_polls(void **) {
   begin(true);
   assert_int_equal(ph_loop_signals(w.loop, on_signal, &got_signal), 0);
   const int signals[] = {SIGTERM, SIGINT, SIGTERM};
@@ -513,8 +479,7 @@ static void signals_end_the_poll_and_are_told_while_nobody_polls(void **state) {
   assert_true(sa.sa_handler == SIG_DFL);
 }
 
-static void a_forked_child_ends_by_a_signal_and_its_parent_does_not(void **state) {
-  (void)state;
+static void a_forked_child_ends_by_a_signal_and_its_parent_does_not(void **) {
   const int signals[] = {SIGTERM, SIGINT};
   begin(true);
   assert_int_equal(ph_loop_signals(w.loop, on_signal, &got_signal), 0);
@@ -536,8 +501,7 @@ static void a_forked_child_ends_by_a_signal_and_its_parent_does_not(void **state
 
 /* ---- ends ---- */
 
-static void the_process_may_exit_at_any_moment(void **state) {
-  (void)state;
+static void the_process_may_exit_at_any_moment(void **) {
   for (int i = 0; i < 20; i++) {
     fflush(NULL); /* exit below would write it again */
     pid_t pid = fork();
@@ -553,8 +517,7 @@ static void the_process_may_exit_at_any_moment(void **state) {
   }
 }
 
-static void free_at_any_moment(void **state) {
-  (void)state;
+static void free_at_any_moment(void **) {
   int fds = ne_count("/proc/self/fd"), tasks = ne_count("/proc/self/task");
   for (int i = 0; i < 20; i++) {
     begin(true);
@@ -567,10 +530,9 @@ static void free_at_any_moment(void **state) {
   }
 }
 
-static void a_watched_descriptor_ends_the_poll_and_leaves_the_standby_alone(void **state) {
+static void a_watched_descriptor_ends_the_poll_and_leaves_the_standby_alone(void **) {
   int fds[2];
   char c = 'x';
-  (void)state;
   begin(true);
   assert_int_equal(pipe(fds), 0);
   assert_int_equal(ph_loop_watch(w.loop, 1 << 20), PH_EINVAL);
@@ -596,8 +558,7 @@ static void a_watched_descriptor_ends_the_poll_and_leaves_the_standby_alone(void
   close(fds[1]);
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   te t; /* libuv keeps two files of its own once it has made a loop */
   ne_init(&t);
   ph_loop_free(ne_loop(&t.env));

@@ -49,9 +49,8 @@ static void *on_accept(void *ctx, ph_conn *c) {
   return s;
 }
 
-static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
+static void on_dialled(void *, ph_conn *c, void *user, int err) {
   side *s = user;
-  (void)ctx;
   note(s->w, 2);
   s->opened++;
   s->dial_err = err;
@@ -59,9 +58,8 @@ static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
   if (err) s->t->ops->close(s->t, c, 0); /* allowed, and does nothing */
 }
 
-static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t n) {
+static void on_data(void *, ph_conn *c, void *user, const uint8_t *p, size_t n) {
   side *s = user;
-  (void)ctx;
   note(s->w, 3 + n);
   if (!s->received) s->first_at = ph_memnet_now(s->w->m);
   s->last_at = ph_memnet_now(s->w->m);
@@ -75,9 +73,8 @@ static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t 
   }
 }
 
-static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
+static void on_close(void *, ph_conn *c, void *user, int reason) {
   side *s = user;
-  (void)ctx;
   note(s->w, 4);
   s->closed++;
   s->reason = reason;
@@ -85,10 +82,8 @@ static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
   s->t->ops->close(s->t, c, 0); /* allowed, and does nothing */
 }
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
+static void on_drain(void *, ph_conn *, void *user) {
   side *s = user;
-  (void)ctx;
-  (void)c;
   note(s->w, 5);
   s->drained++;
 }
@@ -161,8 +156,7 @@ static void put(side *s, const void *p, size_t n) {
   assert_int_equal(s->t->ops->write(s->t, s->c, p, n), 0);
 }
 
-static void keeps_the_order_of_a_connection(void **state) {
-  (void)state;
+static void keeps_the_order_of_a_connection(void **) {
   world w;
   open_pair(&w, 7);
   ph_memnet_delay(w.m, 0, 1, 1, 5000);
@@ -175,8 +169,7 @@ static void keeps_the_order_of_a_connection(void **state) {
   end(&w);
 }
 
-static void delays_stay_within_their_bounds(void **state) {
-  (void)state;
+static void delays_stay_within_their_bounds(void **) {
   world w;
   open_pair(&w, 3);
   uint64_t least = UINT64_MAX, most = 0;
@@ -197,8 +190,7 @@ static void delays_stay_within_their_bounds(void **state) {
   end(&w);
 }
 
-static void replays_by_seed_alone(void **state) {
-  (void)state;
+static void replays_by_seed_alone(void **) {
   uint64_t digest[3];
   for (int i = 0; i < 3; i++) {
     world w;
@@ -222,8 +214,7 @@ static void replays_by_seed_alone(void **state) {
   assert_true(digest[0] != digest[2]);
 }
 
-static void a_cut_is_silent_and_one_way(void **state) {
-  (void)state;
+static void a_cut_is_silent_and_one_way(void **) {
   world w;
   open_pair(&w, 1);
   side *far = &w.server[1];
@@ -242,8 +233,7 @@ static void a_cut_is_silent_and_one_way(void **state) {
   end(&w);
 }
 
-static void a_dial_into_a_cut_times_out(void **state) {
-  (void)state;
+static void a_dial_into_a_cut_times_out(void **) {
   world w;
   begin(&w, 1, 2);
   ph_memnet_cut(w.m, 0, 1);
@@ -268,8 +258,7 @@ static void a_dial_into_a_cut_times_out(void **state) {
   end(&w);
 }
 
-static void a_break_resets_both_ends(void **state) {
-  (void)state;
+static void a_break_resets_both_ends(void **) {
   world w;
   open_pair(&w, 1);
   put(&w.dialer, "gone", 4);
@@ -285,8 +274,7 @@ static void a_break_resets_both_ends(void **state) {
   end(&w);
 }
 
-static void a_paused_host_gets_everything_later(void **state) {
-  (void)state;
+static void a_paused_host_gets_everything_later(void **) {
   world w;
   open_pair(&w, 1);
   ph_memnet_pause(w.m, 1, true);
@@ -313,8 +301,7 @@ static void a_paused_host_gets_everything_later(void **state) {
   end(&w);
 }
 
-static void after_a_pause_the_dead_are_written_to_in_vain_and_read(void **state) {
-  (void)state;
+static void after_a_pause_the_dead_are_written_to_in_vain_and_read(void **) {
   world w;
   open_pair(&w, 1);
   ph_memnet_pause(w.m, 0, true);
@@ -331,8 +318,7 @@ static void after_a_pause_the_dead_are_written_to_in_vain_and_read(void **state)
   end(&w);
 }
 
-static void a_crash_resets_peers_and_frees_the_host(void **state) {
-  (void)state;
+static void a_crash_resets_peers_and_frees_the_host(void **) {
   world w;
   open_pair(&w, 1);
   side *far = &w.server[1];
@@ -371,8 +357,7 @@ static void a_crash_resets_peers_and_frees_the_host(void **state) {
   end(&w);
 }
 
-static void dials_names_and_refuses_what_it_does_not_know(void **state) {
-  (void)state;
+static void dials_names_and_refuses_what_it_does_not_know(void **) {
   world w;
   begin(&w, 1, 3);
   assert_int_equal(w.tr[2]->ops->announce(w.tr[2], "c@h", "mem:2"), 0);
@@ -404,8 +389,7 @@ static void dials_names_and_refuses_what_it_does_not_know(void **state) {
   end(&w);
 }
 
-static void refusing_and_closing_inside_callbacks(void **state) {
-  (void)state;
+static void refusing_and_closing_inside_callbacks(void **) {
   world w;
   begin(&w, 1, 2);
   for (int i = 0; i < 2; i++) {
@@ -437,8 +421,7 @@ static void refusing_and_closing_inside_callbacks(void **state) {
   end(&w);
 }
 
-static void backpressure_and_drain(void **state) {
-  (void)state;
+static void backpressure_and_drain(void **) {
   world w;
   open_pair(&w, 5);
   side *s = &w.dialer;
@@ -474,8 +457,7 @@ static void backpressure_and_drain(void **state) {
   end(&w);
 }
 
-static void environment_of_a_host(void **state) {
-  (void)state;
+static void environment_of_a_host(void **) {
   world w;
   begin(&w, 1, 2);
   ph_env a, b;
@@ -497,8 +479,7 @@ static void environment_of_a_host(void **state) {
   end(&w);
 }
 
-static void many_hosts_keep_their_routes(void **state) {
-  (void)state;
+static void many_hosts_keep_their_routes(void **) {
   world w;
   begin(&w, 1, 2);
   ph_memnet_delay(w.m, 0, 1, 9000, 9000);
@@ -516,8 +497,7 @@ static void many_hosts_keep_their_routes(void **state) {
 }
 
 /* every failing allocation is reported, changes nothing and leaks nothing */
-static void out_of_memory(void **state) {
-  (void)state;
+static void out_of_memory(void **) {
   for (long n = 1;; n++) {
     world w;
     memset(&w, 0, sizeof w);

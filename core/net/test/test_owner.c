@@ -62,12 +62,11 @@ static void assert_owner(int fd, int err, uid_t expected) {
   }
 }
 
-static void each_end_finds_the_owner_of_the_other(void **state) {
+static void each_end_finds_the_owner_of_the_other(void **) {
   static const char *const hosts[][2] = {
       {"127.0.0.1", "127.0.0.1"},        {"127.0.0.5", "127.0.0.5"},        {"::1", "::1"},
       {"127.0.0.1", "::ffff:127.0.0.1"}, {"::ffff:127.0.0.1", "127.0.0.1"},
   };
-  (void)state;
   uid_t user = geteuid() == 0 ? NOBODY : geteuid();
   for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
     connection c;
@@ -82,8 +81,7 @@ static void each_end_finds_the_owner_of_the_other(void **state) {
   }
 }
 
-static void a_socket_that_no_process_holds_is_not_taken_for_roots(void **state) {
-  (void)state;
+static void a_socket_that_no_process_holds_is_not_taken_for_roots(void **) {
   connection c;
   assert_true(dial(&c, "127.0.0.1", "127.0.0.1", geteuid()));
   assert_owner(c.client, PH_ENOTFOUND, 0);

@@ -24,15 +24,13 @@ static atomic_int interrupts, strangers, hosts;
 static atomic_bool arms; /* interrupts stay under way */
 static pthread_t runner;
 
-static void interrupt(void *ctx) {
-  (void)ctx;
+static void interrupt(void *) {
   if (!pthread_equal(pthread_self(), runner)) atomic_fetch_add(&strangers, 1);
   atomic_fetch_add(&interrupts, 1);
   if (atomic_load(&arms)) ph_slice_armed(loop, true);
 }
 
-static void on_host_signal(int signum) {
-  (void)signum;
+static void on_host_signal(int) {
   atomic_fetch_add(&hosts, 1);
 }
 
@@ -74,8 +72,7 @@ static bool burn_until(int n) {
   return atomic_load(&interrupts) >= n;
 }
 
-static void a_slice_that_others_wait_for_is_interrupted(void **state) {
-  (void)state;
+static void a_slice_that_others_wait_for_is_interrupted(void **) {
   begin();
   ph_slice_begin(loop, 0);
   assert_true(burn_until(3)); /* once is not all */
@@ -83,8 +80,7 @@ static void a_slice_that_others_wait_for_is_interrupted(void **state) {
   end();
 }
 
-static void nothing_comes_outside_slices(void **state) {
-  (void)state;
+static void nothing_comes_outside_slices(void **) {
   begin();
   assert_int_equal(ph_slice_number(loop) & 1, 0);
   burn(100);
@@ -97,8 +93,7 @@ static void nothing_comes_outside_slices(void **state) {
   end();
 }
 
-static void short_slices_are_left_alone(void **state) {
-  (void)state;
+static void short_slices_are_left_alone(void **) {
   begin();
   ph_loop_time_slice(loop, 10000);
   uint64_t until = ph_slice_cpu() + PH_MS(150);
@@ -111,8 +106,7 @@ static void short_slices_are_left_alone(void **state) {
   end();
 }
 
-static void the_slice_has_its_time(void **state) {
-  (void)state;
+static void the_slice_has_its_time(void **) {
   begin();
   ph_loop_time_slice(loop, 80);
   uint64_t start = now();
@@ -123,8 +117,7 @@ static void the_slice_has_its_time(void **state) {
   end();
 }
 
-static void where_nobody_waits_it_is_looked_into_rarely(void **state) {
-  (void)state;
+static void where_nobody_waits_it_is_looked_into_rarely(void **) {
   begin();
   /* Once in 100 ms of CPU time; on a busy machine also once in 300 ms of the clock. */
   uint64_t start = now();
@@ -139,8 +132,7 @@ static void where_nobody_waits_it_is_looked_into_rarely(void **state) {
   end();
 }
 
-static void somebody_may_begin_to_wait(void **state) {
-  (void)state;
+static void somebody_may_begin_to_wait(void **) {
   begin();
   uint64_t due = now() + PH_MS(60);
   ph_slice_begin(loop, due);
@@ -162,8 +154,7 @@ static void somebody_may_begin_to_wait(void **state) {
   end();
 }
 
-static void one_interrupt_at_a_time(void **state) {
-  (void)state;
+static void one_interrupt_at_a_time(void **) {
   begin();
   atomic_store(&arms, true);
   ph_slice_begin(loop, 0);
@@ -181,8 +172,7 @@ static void one_interrupt_at_a_time(void **state) {
 }
 
 /* Between the look at the thread and the signal it may fall asleep, so a few are woken. */
-static void a_thread_that_sleeps_is_hardly_ever_woken(void **state) {
-  (void)state;
+static void a_thread_that_sleeps_is_hardly_ever_woken(void **) {
   begin();
   ph_slice_begin(loop, 0);
   int woken = 0;
@@ -199,8 +189,7 @@ static void a_thread_that_sleeps_is_hardly_ever_woken(void **state) {
   end();
 }
 
-static void signals_of_others_go_to_their_handler(void **state) {
-  (void)state;
+static void signals_of_others_go_to_their_handler(void **) {
   begin();
   raise(SIGURG);
   assert_int_equal(atomic_load(&hosts), 1);
@@ -229,8 +218,7 @@ static void expect_interrupt(void) {
   ph_slice_end(loop);
 }
 
-static void a_blocked_signal_is_unblocked(void **state) {
-  (void)state;
+static void a_blocked_signal_is_unblocked(void **) {
   mask_sigurg(SIG_BLOCK);
   begin();
   expect_interrupt();
@@ -240,8 +228,7 @@ static void a_blocked_signal_is_unblocked(void **state) {
   end();
 }
 
-static void a_handler_that_was_reset_is_installed_again(void **state) {
-  (void)state;
+static void a_handler_that_was_reset_is_installed_again(void **) {
   begin();
   expect_interrupt();
   signal(SIGURG, SIG_IGN);
@@ -264,8 +251,7 @@ static void on_chained_signal(int signum, siginfo_t *info, void *context) {
   chained.sa_sigaction(signum, info, context);
 }
 
-static void a_later_handler_may_call_the_one_before(void **state) {
-  (void)state;
+static void a_later_handler_may_call_the_one_before(void **) {
   struct sigaction sa = {.sa_sigaction = on_chained_signal, .sa_flags = SA_SIGINFO};
   begin();
   sigemptyset(&sa.sa_mask);
@@ -287,8 +273,7 @@ static void *run_slice(void *ok) {
   return NULL;
 }
 
-static void slices_may_change_threads(void **state) {
-  (void)state;
+static void slices_may_change_threads(void **) {
   begin();
   for (int i = 0; i < 4; i++) {
     pthread_t thread;
@@ -304,8 +289,7 @@ static void slices_may_change_threads(void **state) {
   end();
 }
 
-static void a_slice_of_another_loop_inside(void **state) {
-  (void)state;
+static void a_slice_of_another_loop_inside(void **) {
   begin();
   ph_loop *outer = loop, *inner = ne_loop(&t.env);
   assert_non_null(inner);
@@ -322,8 +306,7 @@ static void a_slice_of_another_loop_inside(void **state) {
   end();
 }
 
-static void without_a_standby_nothing_comes(void **state) {
-  (void)state;
+static void without_a_standby_nothing_comes(void **) {
   begin();
   ph_slice_begin(loop, 0);
   assert_true(burn_until(1));
@@ -340,8 +323,7 @@ static void without_a_standby_nothing_comes(void **state) {
 }
 
 /* The standby has the loop, which it looks at too. */
-static void while_the_standby_runs_the_loop(void **state) {
-  (void)state;
+static void while_the_standby_runs_the_loop(void **) {
   begin();
   ph_slice_begin(loop, PH_NEVER);
   uint64_t until = now() + PH_MS(3 * PH_AWAY_MS);
@@ -356,8 +338,7 @@ static void while_the_standby_runs_the_loop(void **state) {
 }
 
 /* before the first standby: phub's handler finds it */
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   struct sigaction sa = {.sa_handler = on_host_signal};
   sigemptyset(&sa.sa_mask);
   return sigaction(SIGURG, &sa, NULL);

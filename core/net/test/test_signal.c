@@ -25,8 +25,7 @@ static void end(ph_loop *l) {
 
 /* ---- who gets a signal ---- */
 
-static void on_told(void *ctx, int signum) {
-  (void)ctx;
+static void on_told(void *, int signum) {
   told = signum;
 }
 
@@ -46,9 +45,7 @@ static void assert_told(ph_loop *l, int signum) {
   assert_int_equal(called, 0);
 }
 
-static void host_handler(int signum, siginfo_t *info, void *context) {
-  (void)info;
-  (void)context;
+static void host_handler(int signum, siginfo_t *, void *) {
   called = signum;
 }
 
@@ -76,8 +73,7 @@ static void assert_host_handler(int signum) {
   assert_int_equal(called, signum);
 }
 
-static int restore(void **state) {
-  (void)state;
+static int restore(void **) {
   signal(SIGTERM, SIG_DFL);
   signal(SIGINT, SIG_DFL);
   signal(SIGHUP, SIG_DFL);
@@ -86,8 +82,7 @@ static int restore(void **state) {
 
 /* ---- tests ---- */
 
-static void the_programs_handlers_come_back(void **state) {
-  (void)state;
+static void the_programs_handlers_come_back(void **) {
   install_host_handler(SIGTERM);
   install_host_handler(SIGINT);
   ph_loop *l = begin();
@@ -105,8 +100,7 @@ static void the_programs_handlers_come_back(void **state) {
   assert_host_handler(SIGINT);
 }
 
-static void one_that_was_set_meanwhile_stays(void **state) {
-  (void)state;
+static void one_that_was_set_meanwhile_stays(void **) {
   install_host_handler(SIGINT);
   ph_loop *l = begin();
   take(l);
@@ -124,8 +118,7 @@ static void one_that_was_set_meanwhile_stays(void **state) {
   assert_int_equal(called, -SIGINT);
 }
 
-static void a_forked_child_has_the_programs_handlers(void **state) {
-  (void)state;
+static void a_forked_child_has_the_programs_handlers(void **) {
   int status;
   install_host_handler(SIGTERM);
   ph_loop *l = begin();
@@ -144,8 +137,7 @@ static void a_forked_child_has_the_programs_handlers(void **state) {
   end(l);
 }
 
-static void they_come_back_with_the_last_loop(void **state) {
-  (void)state;
+static void they_come_back_with_the_last_loop(void **) {
   install_host_handler(SIGTERM);
   ph_loop *first = begin(), *second = ne_loop(&t.env);
   assert_non_null(second);
@@ -157,13 +149,11 @@ static void they_come_back_with_the_last_loop(void **state) {
   assert_host_handler(SIGTERM);
 }
 
-static void on_uv(uv_signal_t *h, int signum) {
-  (void)h;
+static void on_uv(uv_signal_t *, int signum) {
   called = signum;
 }
 
-static void another_user_of_libuv_goes_on_watching(void **state) {
-  (void)state;
+static void another_user_of_libuv_goes_on_watching(void **) {
   uv_loop_t uv;
   uv_signal_t watcher;
   install_host_handler(SIGINT);
@@ -182,8 +172,7 @@ static void another_user_of_libuv_goes_on_watching(void **state) {
   assert_int_equal(uv_loop_close(&uv), 0);
 }
 
-static void sighup_is_taken_only_where_it_would_end_the_program(void **state) {
-  (void)state;
+static void sighup_is_taken_only_where_it_would_end_the_program(void **) {
   ph_loop *l = begin();
   take(l);
   assert_told(l, SIGHUP);

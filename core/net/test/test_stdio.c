@@ -53,14 +53,12 @@ static void *print_main(void *arg) {
 
 static int dialled, accepted, failed;
 
-static void *on_accept(void *ctx, ph_conn *c) {
-  (void)c;
+static void *on_accept(void *ctx, ph_conn *) {
   accepted++;
   return ctx;
 }
 
-static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
-  (void)user;
+static void on_dialled(void *ctx, ph_conn *c, void *, int err) {
   dialled++;
   if (err)
     failed++;
@@ -68,18 +66,13 @@ static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
     ((ph_transport *)ctx)->ops->close(ctx, c, 0);
 }
 
-static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t n) {
-  (void)ctx, (void)c, (void)user, (void)p, (void)n;
+static void on_data(void *, ph_conn *, void *, const uint8_t *, size_t) {
   failed++; /* nobody sends */
 }
 
-static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
-  (void)ctx, (void)c, (void)user, (void)reason;
-}
+static void on_close(void *, ph_conn *, void *, int) {}
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
-  (void)ctx, (void)c, (void)user;
-}
+static void on_drain(void *, ph_conn *, void *) {}
 
 static int use_network(ph_loop *l) {
   char bound[64];
@@ -100,8 +93,7 @@ static int use_network(ph_loop *l) {
   return err;
 }
 
-static void nothing_printed_reaches_a_descriptor(void **state) {
-  (void)state;
+static void nothing_printed_reaches_a_descriptor(void **) {
   char dir[] = "/tmp/phub-test-XXXXXX", sub[64];
   pthread_t printer;
   int err = PH_ENOMEM, status = -1;

@@ -63,26 +63,23 @@ typedef struct world {
 static world w; /* one test at a time */
 static char run_dir[64];
 
-static void *on_accept(void *ctx, ph_conn *c) {
-  (void)ctx;
+static void *on_accept(void *, ph_conn *c) {
   w.server.accepted++;
   if (w.server.discard_on_accept) return NULL;
   w.server.c = c;
   return &w.server;
 }
 
-static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
+static void on_dialled(void *, ph_conn *c, void *user, int err) {
   side *s = user;
-  (void)ctx;
   s->opened++;
   s->err = err;
   s->c = err ? NULL : c;
   if (err) w.tr->ops->close(w.tr, c, 1); /* allowed, and does nothing */
 }
 
-static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t n) {
+static void on_data(void *, ph_conn *c, void *user, const uint8_t *p, size_t n) {
   side *s = user;
-  (void)ctx;
   for (size_t i = 0; i < n; i++) {
     if (s->received + i < sizeof s->head) s->head[s->received + i] = (char)p[i];
     s->sum = s->sum * 31 + p[i];
@@ -95,9 +92,8 @@ static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t 
   }
 }
 
-static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
+static void on_close(void *, ph_conn *c, void *user, int reason) {
   side *s = user;
-  (void)ctx;
   s->closed++;
   s->reason = reason;
   s->c = NULL;
@@ -105,9 +101,7 @@ static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
   w.tr->ops->close(w.tr, c, 0); /* allowed, and does nothing */
 }
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
-  (void)ctx;
-  (void)c;
+static void on_drain(void *, ph_conn *, void *user) {
   ((side *)user)->drained++;
 }
 
@@ -168,8 +162,7 @@ static void put(side *s, const void *p, size_t n) {
   assert_int_equal(w.tr->ops->write(w.tr, s->c, p, n), 0);
 }
 
-static void echoes(void **state) {
-  (void)state;
+static void echoes(void **) {
   begin(true);
   assert_true(strncmp(w.bound, "127.0.0.1:", 10) == 0 && strcmp(w.bound, "127.0.0.1:0") != 0);
   char again[64];
@@ -186,8 +179,7 @@ static void echoes(void **state) {
   end();
 }
 
-static void listens_on_ipv6(void **state) {
-  (void)state;
+static void listens_on_ipv6(void **) {
   begin(false);
   if (w.tr->ops->listen(w.tr, "[::1]:0", w.bound, sizeof w.bound) == 0) {
     assert_memory_equal(w.bound, "[::1]:", 6);
@@ -201,8 +193,7 @@ static void listens_on_ipv6(void **state) {
   end();
 }
 
-static void moves_100_megabytes_with_backpressure(void **state) {
-  (void)state;
+static void moves_100_megabytes_with_backpressure(void **) {
   enum { CHUNK = 1 << 20, CHUNKS = 100, MARK = 4 << 20 };
   begin(true);
   open_pair();
@@ -237,8 +228,7 @@ static void moves_100_megabytes_with_backpressure(void **state) {
   end();
 }
 
-static void refused_and_bad_targets(void **state) {
-  (void)state;
+static void refused_and_bad_targets(void **) {
   begin(false);
   int fd = socket(AF_INET, SOCK_STREAM, 0);
   struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -258,8 +248,7 @@ static void refused_and_bad_targets(void **state) {
   end();
 }
 
-static void never_connects_to_itself(void **state) {
-  (void)state;
+static void never_connects_to_itself(void **) {
   begin(false);
   /* a socket bound to a port and connected to that very port: what chance would do in the end */
   int fd = socket(AF_INET, SOCK_STREAM, 0);
@@ -277,8 +266,7 @@ static void never_connects_to_itself(void **state) {
   end();
 }
 
-static void dials_host_names_off_this_thread(void **state) {
-  (void)state;
+static void dials_host_names_off_this_thread(void **) {
   int tasks = ne_count("/proc/self/task");
   begin(true);
   char target[64];
@@ -303,8 +291,7 @@ static void dials_host_names_off_this_thread(void **state) {
   ne_threads(tasks);
 }
 
-static void a_silent_name_server_holds_nobody_up(void **state) {
-  (void)state;
+static void a_silent_name_server_holds_nobody_up(void **) {
   int tasks = ne_count("/proc/self/task");
   begin(true);
   atomic_store(&slow_released, false);
@@ -320,8 +307,7 @@ static void a_silent_name_server_holds_nobody_up(void **state) {
   ne_threads(tasks);
 }
 
-static void tries_every_address(void **state) {
-  (void)state;
+static void tries_every_address(void **) {
   begin(true);
   struct addrinfo *first, *second, *third;
   assert_int_equal(ph__addr_find("127.0.0.1", "1", AI_NUMERICHOST, &first), 0);
@@ -340,8 +326,7 @@ static void tries_every_address(void **state) {
   end();
 }
 
-static void a_dial_nobody_answers_times_out(void **state) {
-  (void)state;
+static void a_dial_nobody_answers_times_out(void **) {
   begin(false);
   int fd = socket(AF_INET, SOCK_STREAM, 0), fill[4];
   struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -380,8 +365,7 @@ static uint64_t slow_clock(void *ctx) {
   return ne_now(ctx) / 30;
 }
 
-static void flushes_on_close(void **state) {
-  (void)state;
+static void flushes_on_close(void **) {
   enum { SIZE = 20 << 20 };
   begin_with(slow_clock, true);
   char *big = calloc(1, SIZE);
@@ -438,8 +422,7 @@ static void flushes_on_close(void **state) {
   assert_int_equal(status, 0);
 }
 
-static void a_flush_gives_up_after_a_second(void **state) {
-  (void)state;
+static void a_flush_gives_up_after_a_second(void **) {
   begin(false);
   int l = socket(AF_INET, SOCK_STREAM, 0);
   struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -458,8 +441,7 @@ static void a_flush_gives_up_after_a_second(void **state) {
   close(l);
 }
 
-static void a_reset_peer_raises_no_sigpipe(void **state) {
-  (void)state;
+static void a_reset_peer_raises_no_sigpipe(void **) {
   begin(true);
   int fd = socket(AF_INET, SOCK_STREAM, 0);
   struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -481,8 +463,7 @@ static void a_reset_peer_raises_no_sigpipe(void **state) {
   end();
 }
 
-static void closing_and_refusing_inside_callbacks(void **state) {
-  (void)state;
+static void closing_and_refusing_inside_callbacks(void **) {
   begin(true);
   w.server.discard_on_accept = true;
   open_pair();
@@ -499,8 +480,7 @@ static void closing_and_refusing_inside_callbacks(void **state) {
   end();
 }
 
-static void refuses_at_the_limit_of_files(void **state) {
-  (void)state;
+static void refuses_at_the_limit_of_files(void **) {
   begin(true);
   struct rlimit before, low;
   assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
@@ -555,8 +535,7 @@ static void read_text(const char *file, char *out, size_t size) {
   fclose(f);
 }
 
-static void finds_names_and_ignores_stale_files(void **state) {
-  (void)state;
+static void finds_names_and_ignores_stale_files(void **) {
   char path[256], text[1024], dead[1100];
   begin(true);
   assert_int_equal(dial_err("node1@127.0.0.1", 1000), PH_ENOTFOUND);
@@ -621,8 +600,7 @@ static void finds_names_and_ignores_stale_files(void **state) {
 
 /* A process of another pid namespace cannot be looked up here, or its pid is that of somebody else.
  * Its lock tells that it runs. */
-static void a_file_counts_while_its_writer_holds_it(void **state) {
-  (void)state;
+static void a_file_counts_while_its_writer_holds_it(void **) {
   char path[256], text[256];
   begin(true);
   assert_int_equal(w.tr->ops->announce(w.tr, "here@h", w.bound), 0);
@@ -663,8 +641,7 @@ static uint64_t later(void *ctx) {
   return ne_now(ctx) + ahead;
 }
 
-static void a_file_that_somebody_removes_comes_back(void **state) {
-  (void)state;
+static void a_file_that_somebody_removes_comes_back(void **) {
   char file[256], dir[256];
   ahead = 0;
   begin(true);
@@ -686,8 +663,7 @@ static void a_file_that_somebody_removes_comes_back(void **state) {
 
 /* A forked process announces the name first, at this one's address; this one follows with port 1,
  * where nobody listens: who is found shows in the dial. */
-static void the_first_of_two_of_one_name_is_found_while_it_runs(void **state) {
-  (void)state;
+static void the_first_of_two_of_one_name_is_found_while_it_runs(void **) {
   int said[2], status;
   char byte, path[256];
   begin(true);
@@ -718,8 +694,7 @@ static void the_first_of_two_of_one_name_is_found_while_it_runs(void **state) {
   assert_int_equal(ne_count(path), 2); /* . and .. */
 }
 
-static void keeps_odd_names_inside_its_directory(void **state) {
-  (void)state;
+static void keeps_odd_names_inside_its_directory(void **) {
   char long_a[256], long_b[256], path[256];
   memset(long_a, 'a', 255);
   long_a[255] = 0;
@@ -742,8 +717,7 @@ static void keeps_odd_names_inside_its_directory(void **state) {
   end();
 }
 
-static void distrusts_a_directory_others_can_use(void **state) {
-  (void)state;
+static void distrusts_a_directory_others_can_use(void **) {
   char path[256], other[300];
   begin(true);
   snprintf(path, sizeof path, "%s/phub", run_dir);
@@ -765,8 +739,7 @@ static void distrusts_a_directory_others_can_use(void **state) {
 
 /* ---- memory ---- */
 
-static void out_of_memory(void **state) {
-  (void)state;
+static void out_of_memory(void **) {
   int fds = ne_count("/proc/self/fd");
   for (long n = 1;; n++) {
     memset(&w, 0, sizeof w);
@@ -806,8 +779,7 @@ static void out_of_memory(void **state) {
   assert_int_equal(ne_count("/proc/self/fd"), fds);
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   snprintf(run_dir, sizeof run_dir, "/tmp/phub-test-XXXXXX");
   if (!mkdtemp(run_dir)) return -1;
   setenv("XDG_RUNTIME_DIR", run_dir, 1);
@@ -817,8 +789,7 @@ static int setup(void **state) {
   return ne_warm_up();
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   char path[128];
   snprintf(path, sizeof path, "%s/phub", run_dir);
   rmdir(path);
@@ -827,14 +798,12 @@ static int teardown(void **state) {
 
 static int fds_before;
 
-static int count_fds(void **state) {
-  (void)state;
+static int count_fds(void **) {
   fds_before = ne_count("/proc/self/fd");
   return 0;
 }
 
-static int same_fds(void **state) {
-  (void)state;
+static int same_fds(void **) {
   if (ne_count("/proc/self/fd") == fds_before) return 0;
   print_error("files left open: %d, before %d\n", ne_count("/proc/self/fd"), fds_before);
   return -1;

@@ -109,22 +109,19 @@ static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t 
   s->n += n;
 }
 
-static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
+static void on_close(void *, ph_conn *c, void *user, int) {
   side *s = user;
-  (void)ctx, (void)reason;
   s->closed++;
   if (s->c == c) s->c = NULL;
 }
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
+static void on_drain(void *, ph_conn *, void *user) {
   side *s = user;
-  (void)ctx, (void)c;
   s->drained++;
 }
 
-static void on_refused(void *ctx, ph_conn *c, void *user, const char *why) {
+static void on_refused(void *, ph_conn *c, void *user, const char *why) {
   side *s = user;
-  (void)ctx;
   s->refused++;
   snprintf(s->why, sizeof s->why, "%s", why);
   s->t->ops->close(s->t, c, 1);
@@ -225,8 +222,7 @@ static int vouch(world *w, int i, const char *name, uint8_t binding[PH_BINDING])
 
 /* ---- tests ---- */
 
-static void bytes_pass_both_ways_and_cannot_be_read(void **state) {
-  (void)state;
+static void bytes_pass_both_ways_and_cannot_be_read(void **) {
   static uint8_t much[150 * 1024];
   world w;
   begin(&w, good(), good());
@@ -242,8 +238,7 @@ static void bytes_pass_both_ways_and_cannot_be_read(void **state) {
   end(&w);
 }
 
-static void both_ends_know_what_nobody_else_does(void **state) {
-  (void)state;
+static void both_ends_know_what_nobody_else_does(void **) {
   uint8_t a[PH_BINDING], b[PH_BINDING], later[PH_BINDING];
   world w;
   begin(&w, good(), good());
@@ -258,8 +253,7 @@ static void both_ends_know_what_nobody_else_does(void **state) {
   end(&w);
 }
 
-static void a_certificate_speaks_for_its_host_alone(void **state) {
-  (void)state;
+static void a_certificate_speaks_for_its_host_alone(void **) {
   uint8_t binding[PH_BINDING];
   world w;
   begin(&w, good(), config("elsewhere.pem", "elsewhere.key", "ca.pem"));
@@ -295,8 +289,7 @@ static void expect_refused(ph_tls_config a, ph_tls_config b, const char *at_a, c
   end(&w);
 }
 
-static void both_sides_know_why_a_certificate_is_refused(void **state) {
-  (void)state;
+static void both_sides_know_why_a_certificate_is_refused(void **) {
   ph_tls_config old = config("expired.pem", "sim.key", "ca.pem");
   expect_refused(old, good(), "the other side refuses: certificate expired",
                  "/CN=sim is refused: certificate has expired");
@@ -322,16 +315,14 @@ static void expect_link(ph_tls_config a, ph_tls_config b) {
   end(&w);
 }
 
-static void an_intermediate_ca_is_enough(void **state) {
-  (void)state;
+static void an_intermediate_ca_is_enough(void **) {
   ph_tls_config issued = config("issued.pem", "sim.key", "issuer.pem");
   expect_link(issued, issued);
   expect_refused(issued, config("sim.pem", "sim.key", "ca.pem"),
                  "is refused: unable to get local issuer certificate", "unknown CA");
 }
 
-static void certificates_for_servers_or_clients_serve_both_sides(void **state) {
-  (void)state;
+static void certificates_for_servers_or_clients_serve_both_sides(void **) {
   ph_tls_config server = config("server.pem", "sim.key", "ca.pem");
   ph_tls_config client = config("client.pem", "sim.key", "ca.pem");
   expect_link(server, server);
@@ -354,8 +345,7 @@ static void expect_unusable(ph_tls_config cfg, const char *want) {
   end(&w);
 }
 
-static void files_that_cannot_be_used_are_named(void **state) {
-  (void)state;
+static void files_that_cannot_be_used_are_named(void **) {
   expect_unusable(config("gone.pem", "sim.key", "ca.pem"), "gone.pem: No such file");
   expect_unusable(config("sim.pem", "stranger.key", "ca.pem"), "stranger.key: key values mismatch");
   expect_unusable(config("sim.pem", "sim.key", "sim.key"), "ca: ");
@@ -370,8 +360,7 @@ static void copy(const char *from, const char *to) {
   assert_int_equal(system(command), 0);
 }
 
-static void new_connections_use_the_files_as_they_are(void **state) {
-  (void)state;
+static void new_connections_use_the_files_as_they_are(void **) {
   uint8_t binding[PH_BINDING];
   copy("sim.pem", "now.pem");
   copy("sim.key", "now.key");
@@ -400,8 +389,7 @@ static void expect_old_pair(world *w, int warnings, const char *said) {
   if (said && !strstr(w->te.last_log, said)) fail_msg("the log says: %s", w->te.last_log);
 }
 
-static void files_that_do_not_fit_leave_the_last_good_ones_in_use(void **state) {
-  (void)state;
+static void files_that_do_not_fit_leave_the_last_good_ones_in_use(void **) {
   uint8_t binding[PH_BINDING];
   copy("sim.pem", "now.pem");
   copy("sim.key", "now.key");
@@ -427,8 +415,7 @@ static void files_that_do_not_fit_leave_the_last_good_ones_in_use(void **state) 
   end(&w);
 }
 
-static void without_required_others_may_speak_in_clear(void **state) {
-  (void)state;
+static void without_required_others_may_speak_in_clear(void **) {
   uint8_t binding[PH_BINDING];
   static const char hello[] = "\0\0\0\5\1clear";
   world w;
@@ -464,8 +451,7 @@ static void without_required_others_may_speak_in_clear(void **state) {
   end(&w);
 }
 
-static void where_it_is_required_clear_text_ends(void **state) {
-  (void)state;
+static void where_it_is_required_clear_text_ends(void **) {
   uint8_t binding[PH_BINDING];
   world w;
   begin(&w, none, good());
@@ -481,8 +467,7 @@ static void where_it_is_required_clear_text_ends(void **state) {
   end(&w);
 }
 
-static void a_changed_or_repeated_byte_ends_the_connection(void **state) {
-  (void)state;
+static void a_changed_or_repeated_byte_ends_the_connection(void **) {
   for (int i = 0; i < 2; i++) {
     world w;
     begin(&w, good(), good());
@@ -502,8 +487,7 @@ static void a_changed_or_repeated_byte_ends_the_connection(void **state) {
   }
 }
 
-static void a_slow_record_is_a_sign_of_life(void **state) {
-  (void)state;
+static void a_slow_record_is_a_sign_of_life(void **) {
   world w;
   begin(&w, good(), good());
   dial(&w);
@@ -514,8 +498,7 @@ static void a_slow_record_is_a_sign_of_life(void **state) {
   end(&w);
 }
 
-static void keys_change_while_bytes_pass(void **state) {
-  (void)state;
+static void keys_change_while_bytes_pass(void **) {
   ph_tls_config cfg = good();
   cfg.rekey = 2;
   world w;
@@ -526,8 +509,7 @@ static void keys_change_while_bytes_pass(void **state) {
 }
 
 /* The head of a message of 128 KiB, and then as much of it as the node takes. */
-static void a_handshake_has_its_limits(void **state) {
-  (void)state;
+static void a_handshake_has_its_limits(void **) {
   static uint8_t record[5 + 4096] = {22, 3, 1, 0x10, 0, 1, 2, 0, 0};
   world w;
   begin(&w, none, good());
@@ -547,8 +529,7 @@ static void a_handshake_has_its_limits(void **state) {
 }
 
 /* of one side, OpenSSL's memory and phub's */
-static void an_idle_connection_is_small(void **state) {
-  (void)state;
+static void an_idle_connection_is_small(void **) {
   enum { CONNS = 40, MOST_BYTES = 40 * 1024 };
   ph_conn *conns[2][CONNS];
   world w;
@@ -592,19 +573,16 @@ static void fail_each_allocation(ph_tls_config cfg) {
   }
 }
 
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void each_allocation_may_fail(void **) {
   fail_each_allocation(lax());
   fail_each_allocation((ph_tls_config){.rekey = 1000}); /* without a certificate */
 }
 
-static int make_files(void **state) {
-  (void)state;
+static int make_files(void **) {
   return certs_make(&files, "sim");
 }
 
-static int remove_files(void **state) {
-  (void)state;
+static int remove_files(void **) {
   return certs_remove(&files);
 }
 

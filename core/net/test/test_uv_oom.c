@@ -36,38 +36,30 @@ static struct {
   char bound[64];
 } w; /* one at a time */
 
-static void *on_accept(void *ctx, ph_conn *c) {
-  (void)ctx;
+static void *on_accept(void *, ph_conn *c) {
   w.server.c = c;
   return &w.server;
 }
 
-static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
+static void on_dialled(void *, ph_conn *c, void *user, int err) {
   side *s = user;
-  (void)ctx;
   s->opened++;
   s->err = err;
   s->c = err ? NULL : c;
 }
 
-static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t n) {
-  (void)ctx, (void)c, (void)p;
+static void on_data(void *, ph_conn *, void *user, const uint8_t *, size_t n) {
   ((side *)user)->received += n;
 }
 
-static void on_close(void *ctx, ph_conn *c, void *user, int reason) {
-  (void)ctx, (void)c, (void)reason;
+static void on_close(void *, ph_conn *, void *user, int) {
   ((side *)user)->closed++;
   ((side *)user)->c = NULL;
 }
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
-  (void)ctx, (void)c, (void)user;
-}
+static void on_drain(void *, ph_conn *, void *) {}
 
-static void on_signal(void *ctx, int signum) {
-  (void)ctx, (void)signum;
-}
+static void on_signal(void *, int) {}
 
 #define UNTIL(cond)                                                                                \
   do {                                                                                             \
@@ -121,8 +113,7 @@ static void end(void) {
 
 /* ---- tests ---- */
 
-static void each_allocation_of_libuvs_may_fail(void **state) {
-  (void)state;
+static void each_allocation_of_libuvs_may_fail(void **) {
   int fds = ne_count("/proc/self/fd"), threads = ne_count("/proc/self/task");
   long n = 1;
   for (bool tripped = true; tripped; n++) {
@@ -140,8 +131,7 @@ static void each_allocation_of_libuvs_may_fail(void **state) {
 
 /* Descriptors so high that libuv's table of them must grow beyond what there is: the dial fails,
  * and with lower ones, or with more memory, it works again. */
-static void a_table_that_cannot_grow_is_an_error(void **state) {
-  (void)state;
+static void a_table_that_cannot_grow_is_an_error(void **) {
   enum { HIGH = 700 };
   int fds = ne_count("/proc/self/fd"), held[HIGH], count = 0;
   struct rlimit limit;
@@ -163,8 +153,7 @@ static void a_table_that_cannot_grow_is_an_error(void **state) {
   assert_int_equal(ne_count("/proc/self/fd"), fds);
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   if (uvm_init(&uv)) return -1;
   te t; /* libuv keeps two files of its own once it has made a loop */
   ne_init(&t);

@@ -76,8 +76,7 @@ static bool digest_of(const contents *all, uint8_t out[PH__DIGEST]) {
 /* ---- a context ---- */
 
 /* Nobody types a passphrase: the loop would wait for it. */
-static int no_passphrase(char *to, int size, int writing, void *ctx) {
-  (void)to, (void)size, (void)writing, (void)ctx;
+static int no_passphrase(char *, int, int, void *) {
   return -1;
 }
 
@@ -110,8 +109,7 @@ static int add_own(SSL_CTX *ctx, X509 *x, int n) {
   return n == 0 ? SSL_CTX_use_certificate(ctx, x) : (int)SSL_CTX_add1_chain_cert(ctx, x);
 }
 
-static int add_ca(SSL_CTX *ctx, X509 *x, int n) {
-  (void)n;
+static int add_ca(SSL_CTX *ctx, X509 *x, int) {
   return X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), x);
 }
 

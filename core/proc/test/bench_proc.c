@@ -18,11 +18,7 @@ static ph_run take_all(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s;
-  (void)p;
-  (void)reason;
-}
+static void ended(ph_sys *, ph_proc *, ph_bytes *) {}
 
 static const ph_behaviour taker = {"taker", take_all, ended};
 
@@ -49,8 +45,7 @@ static void messages(ph_proc *p, long batch) {
 }
 
 static long answers;
-static void on_answer(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
-  (void)reason;
+static void on_answer(ph_waiter *w, int err, ph_msg *m, ph_bytes *) {
   if (err) abort();
   answers++;
   ph_msg_free(w->sys, m);

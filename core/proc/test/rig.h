@@ -57,11 +57,10 @@ static inline void rig_queue(rig *r, int from, int to, bool reset, const void *p
   r->tail = &it->next;
 }
 
-static inline int rig_command(void *ctx, uint32_t type, uint64_t a, uint64_t b, const void *p,
+static inline int rig_command(void *ctx, uint32_t type, uint64_t a, uint64_t, const void *p,
                               size_t n) {
   rig_node *x = ctx;
   rig *r = x->rig;
-  (void)b;
   int to = -1;
   for (int i = 0; i < r->count; i++)
     if (r->links[x->index][i] == a) to = i;
@@ -86,14 +85,12 @@ static inline int rig_command(void *ctx, uint32_t type, uint64_t a, uint64_t b, 
   return 0;
 }
 
-static inline void rig_drop(void *ctx, uint64_t host) {
-  (void)host;
+static inline void rig_drop(void *ctx, uint64_t) {
   ((rig_node *)ctx)->dropped_host++;
 }
 
 /* a host word travels as its number; odd ones cannot */
-static inline int rig_pack(void *ctx, uint64_t host, ph_buf *out) {
-  (void)ctx;
+static inline int rig_pack(void *, uint64_t host, ph_buf *out) {
   if (host & 1) return PH_ENOTSERIAL;
   ph_w_uint(out, host);
   return 0;
@@ -257,9 +254,8 @@ static inline ph_run probe_run(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static inline void probe_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
+static inline void probe_ended(ph_sys *, ph_proc *p, ph_bytes *reason) {
   probe *x = p->data;
-  (void)s;
   x->p = NULL;
   x->ended++;
   rig_text(reason->data, reason->len, x->reason, sizeof x->reason);

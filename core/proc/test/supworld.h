@@ -65,9 +65,8 @@ static inline ph_run kid_run(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static inline void kid_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
+static inline void kid_ended(ph_sys *, ph_proc *p, ph_bytes *) {
   kid *k = p->data;
-  (void)s, (void)reason;
   k->p = NULL;
   note(k->w, '-', k);
 }
@@ -109,8 +108,7 @@ static inline void kid_answer(kid *k, ph_sup *s, uint64_t token) {
   ph_sup_started(s, token, pid, NULL);
 }
 
-static inline void host_start(void *ctx, ph_sup *s, ph_sup_child *c, uint64_t token) {
-  (void)ctx;
+static inline void host_start(void *, ph_sup *s, ph_sup_child *c, uint64_t token) {
   kid *k = c->user;
   assert_null(k->p); /* never two at a time */
   if (k->later)
@@ -119,33 +117,28 @@ static inline void host_start(void *ctx, ph_sup *s, ph_sup_child *c, uint64_t to
     kid_answer(k, s, token);
 }
 
-static inline void host_abandon(void *ctx, ph_sup_child *c) {
-  (void)ctx;
+static inline void host_abandon(void *, ph_sup_child *c) {
   kid *k = c->user;
   assert_true(k->token != 0);
   k->abandoned++;
 }
 
-static inline bool host_stop(void *ctx, ph_sup_child *c) {
-  (void)ctx;
+static inline bool host_stop(void *, ph_sup_child *c) {
   kid *k = c->user;
   if (k->own_way) note(k->w, '~', k);
   return k->own_way;
 }
 
-static inline void host_release(void *ctx, ph_sup_child *c) {
-  (void)ctx;
+static inline void host_release(void *, ph_sup_child *c) {
   ((kid *)c->user)->released++;
 }
 
-static inline void host_drop(void *ctx, void *user) {
-  (void)ctx;
+static inline void host_drop(void *, void *user) {
   ((kid *)user)->dropped++;
 }
 
-static inline void host_look(void *ctx, ph_sup *s, ph_sup_op op, ph_pid from, ph_ref ref) {
+static inline void host_look(void *ctx, ph_sup *s, ph_sup_op, ph_pid from, ph_ref ref) {
   world *w = ctx;
-  (void)op;
   w->specs = w->active = 0;
   w->restarting = NULL;
   for (ph_sup_child *c = NULL; (c = ph_sup_next(s, c)); w->specs++) {

@@ -1,8 +1,7 @@
 /* Processes of one node: messages, exits, links, monitors, names. */
 #include "rig.h"
 
-static void keeps_order_and_wakes_the_receiver(void **state) {
-  (void)state;
+static void keeps_order_and_wakes_the_receiver(void **) {
   rig r;
   probe a, b;
   rig_init(&r, 1);
@@ -36,8 +35,7 @@ static void keeps_order_and_wakes_the_receiver(void **state) {
   rig_end(&r);
 }
 
-static void takes_messages_out_of_the_middle(void **state) {
-  (void)state;
+static void takes_messages_out_of_the_middle(void **) {
   rig r;
   probe a;
   rig_init(&r, 1);
@@ -69,8 +67,7 @@ static void takes_messages_out_of_the_middle(void **state) {
   rig_end(&r);
 }
 
-static void sends_host_words_and_frees_those_never_received(void **state) {
-  (void)state;
+static void sends_host_words_and_frees_those_never_received(void **) {
   rig r;
   probe a;
   rig_init(&r, 1);
@@ -124,8 +121,7 @@ static const signal_case signal_table[] = {
     {"killed", false, true, false, NULL, "killed"},
 };
 
-static void signals_do_as_in_otp(void **state) {
-  (void)state;
+static void signals_do_as_in_otp(void **) {
   for (size_t i = 0; i < sizeof signal_table / sizeof *signal_table; i++) {
     const signal_case *c = &signal_table[i];
     rig r;
@@ -153,8 +149,7 @@ static void signals_do_as_in_otp(void **state) {
   }
 }
 
-static void a_first_reason_stays_and_a_doomed_process_does_not_run(void **state) {
-  (void)state;
+static void a_first_reason_stays_and_a_doomed_process_does_not_run(void **) {
   rig r;
   probe a;
   rig_init(&r, 1);
@@ -173,14 +168,12 @@ static void a_first_reason_stays_and_a_doomed_process_does_not_run(void **state)
   rig_end(&r);
 }
 
-static void kill_self(probe *x, ph_msg *m) {
-  (void)m;
+static void kill_self(probe *x, ph_msg *) {
   ph_bytes *b = ph_reason_get(x->sys, PH_REASON_KILL);
   assert_int_equal(ph_signal(x->sys, x->pid, x->pid, b, true), 0);
 }
 
-static void a_process_may_kill_itself_while_it_runs(void **state) {
-  (void)state;
+static void a_process_may_kill_itself_while_it_runs(void **) {
   rig r;
   probe a;
   rig_init(&r, 1);
@@ -196,8 +189,7 @@ static void a_process_may_kill_itself_while_it_runs(void **state) {
   rig_end(&r);
 }
 
-static void ends_itself_while_it_is_queued_again(void **state) {
-  (void)state;
+static void ends_itself_while_it_is_queued_again(void **) {
   rig r;
   probe a, b;
   rig_init(&r, 1);
@@ -229,8 +221,7 @@ static void ends_itself_while_it_is_queued_again(void **state) {
 
 /* ---- links ----------------------------------------------------------------------------------- */
 
-static void links_carry_the_reason_both_ways(void **state) {
-  (void)state;
+static void links_carry_the_reason_both_ways(void **) {
   for (int way = 0; way < 2; way++) {
     rig r;
     probe a, b, c;
@@ -259,8 +250,7 @@ static void links_carry_the_reason_both_ways(void **state) {
   }
 }
 
-static void a_normal_end_passes_a_link_silently_unless_trapped(void **state) {
-  (void)state;
+static void a_normal_end_passes_a_link_silently_unless_trapped(void **) {
   rig r;
   probe a, b, c;
   rig_init(&r, 1);
@@ -279,8 +269,7 @@ static void a_normal_end_passes_a_link_silently_unless_trapped(void **state) {
   rig_end(&r);
 }
 
-static void a_kill_goes_over_links_as_killed_and_can_be_trapped(void **state) {
-  (void)state;
+static void a_kill_goes_over_links_as_killed_and_can_be_trapped(void **) {
   rig r;
   probe a, b, c;
   rig_init(&r, 1);
@@ -298,8 +287,7 @@ static void a_kill_goes_over_links_as_killed_and_can_be_trapped(void **state) {
   rig_end(&r);
 }
 
-static void unlinked_processes_do_not_hear_of_each_other(void **state) {
-  (void)state;
+static void unlinked_processes_do_not_hear_of_each_other(void **) {
   rig r;
   probe a, b;
   rig_init(&r, 1);
@@ -316,8 +304,7 @@ static void unlinked_processes_do_not_hear_of_each_other(void **state) {
   rig_end(&r);
 }
 
-static void a_link_to_a_dead_pid_gives_noproc(void **state) {
-  (void)state;
+static void a_link_to_a_dead_pid_gives_noproc(void **) {
   rig r;
   probe a, b;
   rig_init(&r, 1);
@@ -337,8 +324,7 @@ static void a_link_to_a_dead_pid_gives_noproc(void **state) {
 
 /* ---- monitors -------------------------------------------------------------------------------- */
 
-static void a_monitor_brings_one_down(void **state) {
-  (void)state;
+static void a_monitor_brings_one_down(void **) {
   rig r;
   probe a, b;
   ph_ref one, two, dead, self;
@@ -363,8 +349,7 @@ static void a_monitor_brings_one_down(void **state) {
   rig_end(&r);
 }
 
-static void a_demonitor_takes_the_down_out_of_the_mailbox(void **state) {
-  (void)state;
+static void a_demonitor_takes_the_down_out_of_the_mailbox(void **) {
   rig r;
   probe a, b;
   ph_ref one, two;
@@ -396,8 +381,7 @@ static void a_demonitor_takes_the_down_out_of_the_mailbox(void **state) {
   rig_end(&r);
 }
 
-static void a_watcher_that_ends_leaves_nothing_behind(void **state) {
-  (void)state;
+static void a_watcher_that_ends_leaves_nothing_behind(void **) {
   rig r;
   probe a, b;
   ph_ref ref;
@@ -415,8 +399,7 @@ static void a_watcher_that_ends_leaves_nothing_behind(void **state) {
 
 /* ---- names and owners ------------------------------------------------------------------------ */
 
-static void names_are_unique_and_end_with_their_process(void **state) {
-  (void)state;
+static void names_are_unique_and_end_with_their_process(void **) {
   rig r;
   probe a, b;
   rig_init(&r, 1);

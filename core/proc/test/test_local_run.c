@@ -14,9 +14,8 @@ static ph_pid parent_pid(const void *owner) {
   return ((const parent *)owner)->self.pid;
 }
 
-static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
+static void child_exit(ph_proc *p, void *owner, ph_bytes *) {
   parent *o = owner;
-  (void)reason;
   o->exits++;
   o->name_free = ph_whereis(o->sys, "kid", 3) == 0;
   assert_true(ph_list_empty(&p->ties->names));
@@ -24,8 +23,7 @@ static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
   assert_int_equal(ph_register(o->next.p, "kid", 3), 0);
 }
 
-static void the_owner_hears_first_and_may_start_the_next(void **state) {
-  (void)state;
+static void the_owner_hears_first_and_may_start_the_next(void **) {
   rig r;
   probe a;
   rig_init(&r, 1);
@@ -45,9 +43,7 @@ static void the_owner_hears_first_and_may_start_the_next(void **state) {
   assert_string_equal(o.next.reason, "shutdown");
 }
 
-static void child_ended(ph_proc *p, void *owner, ph_bytes *reason) {
-  (void)p;
-  (void)reason;
+static void child_ended(ph_proc *, void *owner, ph_bytes *) {
   ((parent *)owner)->exits++;
 }
 
@@ -69,8 +65,7 @@ static void end_child(rig *r, probe *child) {
   rig_run(r);
 }
 
-static void a_child_s_link_to_its_parent_takes_no_record(void **state) {
-  (void)state;
+static void a_child_s_link_to_its_parent_takes_no_record(void **) {
   rig r;
   probe a;
   parent o;
@@ -89,8 +84,7 @@ static void a_child_s_link_to_its_parent_takes_no_record(void **state) {
   rig_end(&r);
 }
 
-static void an_end_of_the_parent_comes_to_linked_children(void **state) {
-  (void)state;
+static void an_end_of_the_parent_comes_to_linked_children(void **) {
   enum { PLAIN, TRAPS, NO_MEMORY, UNLINKED, UNLINKED_BY_PARENT, ABANDONED, CASES };
   for (int i = 0; i < CASES; i++) {
     rig r;
@@ -122,8 +116,7 @@ static void an_end_of_the_parent_comes_to_linked_children(void **state) {
   }
 }
 
-static void a_child_that_is_not_linked_may_be_later(void **state) {
-  (void)state;
+static void a_child_that_is_not_linked_may_be_later(void **) {
   rig r;
   probe a;
   parent o;
@@ -143,8 +136,7 @@ static void a_child_that_is_not_linked_may_be_later(void **state) {
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
-static void timers_send_later_or_are_cancelled(void **state) {
-  (void)state;
+static void timers_send_later_or_are_cancelled(void **) {
   rig r;
   probe a;
   ph_ref one, two, three;
@@ -188,21 +180,15 @@ static void timers_send_later_or_are_cancelled(void **state) {
 /* ---- the run queue --------------------------------------------------------------------------- */
 
 static rig *clock_rig;
-static ph_run busy_run(ph_sys *s, ph_proc *p) {
-  (void)s;
+static ph_run busy_run(ph_sys *, ph_proc *p) {
   clock_rig->t.now += PH_MS(2);
   ++*(int *)p->data;
   return PH_RUN_AGAIN;
 }
-static void nothing_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s;
-  (void)p;
-  (void)reason;
-}
+static void nothing_ended(ph_sys *, ph_proc *, ph_bytes *) {}
 static const ph_behaviour busy = {"busy", busy_run, nothing_ended};
 
-static void a_run_is_fair_and_keeps_to_its_budget(void **state) {
-  (void)state;
+static void a_run_is_fair_and_keeps_to_its_budget(void **) {
   rig r;
   int runs[5] = {0};
   rig_init(&r, 1);
@@ -223,8 +209,7 @@ static void a_run_is_fair_and_keeps_to_its_budget(void **state) {
   rig_end(&r);
 }
 
-static void ids_pack_and_come_back(void **state) {
-  (void)state;
+static void ids_pack_and_come_back(void **) {
   rig r;
   memset(&r, 0, sizeof r);
   te_init(&r.t, 3);
@@ -269,8 +254,7 @@ static void ids_pack_and_come_back(void **state) {
   rig_end(&r);
 }
 
-static void reasons_are_strings(void **state) {
-  (void)state;
+static void reasons_are_strings(void **) {
   rig r;
   rig_init(&r, 1);
   ph_sys *s = &r.node[0].sys;

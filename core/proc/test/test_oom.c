@@ -147,18 +147,15 @@ static void walk(bool rest) {
   print_message("%ld points of failure\n", tripped);
 }
 
-static void each_allocation_may_fail_once(void **state) {
-  (void)state;
+static void each_allocation_may_fail_once(void **) {
   walk(false);
 }
 
-static void all_memory_may_go(void **state) {
-  (void)state;
+static void all_memory_may_go(void **) {
   walk(true);
 }
 
-static void systems_start_wholly_or_not_at_all(void **state) {
-  (void)state;
+static void systems_start_wholly_or_not_at_all(void **) {
   te t;
   for (long n = 1;; n++) {
     ph_sys s;

@@ -1,8 +1,7 @@
 /* Two or three process systems joined by queues. */
 #include "pair.h"
 
-static void messages_travel_in_order(void **state) {
-  (void)state;
+static void messages_travel_in_order(void **) {
   pair x;
   pair_init(&x);
   SEND_TEXT(x.sa, x.b_at_a, "one");
@@ -35,8 +34,7 @@ static void messages_travel_in_order(void **state) {
   pair_end(&x);
 }
 
-static void a_node_that_is_down_takes_nothing(void **state) {
-  (void)state;
+static void a_node_that_is_down_takes_nothing(void **) {
   pair x;
   noted n;
   ph_ref ref;
@@ -63,8 +61,7 @@ static void a_node_that_is_down_takes_nothing(void **state) {
   pair_end(&x);
 }
 
-static void a_call_goes_there_and_back(void **state) {
-  (void)state;
+static void a_call_goes_there_and_back(void **) {
   pair x;
   noted n, named, nobody, unknown;
   pair_init(&x);
@@ -95,8 +92,7 @@ static void a_call_goes_there_and_back(void **state) {
   pair_end(&x);
 }
 
-static void a_remote_target_that_ends_answers_its_calls(void **state) {
-  (void)state;
+static void a_remote_target_that_ends_answers_its_calls(void **) {
   pair x;
   noted n;
   pair_init(&x);
@@ -115,8 +111,7 @@ static void a_remote_target_that_ends_answers_its_calls(void **state) {
   pair_end(&x);
 }
 
-static void a_call_that_is_given_up_leaves_nothing_there(void **state) {
-  (void)state;
+static void a_call_that_is_given_up_leaves_nothing_there(void **) {
   pair x;
   noted n, m;
   pair_init(&x);
@@ -139,8 +134,7 @@ static void a_call_that_is_given_up_leaves_nothing_there(void **state) {
 }
 
 /* b passes the call on, and a third node answers it */
-static void a_third_node_may_reply(void **state) {
-  (void)state;
+static void a_third_node_may_reply(void **) {
   rig r;
   probe a, b;
   noted n, slept;
@@ -172,8 +166,7 @@ static void a_third_node_may_reply(void **state) {
 }
 
 /* by the node that was called, and by another one that it was passed on to */
-static void a_call_may_be_refused_from_afar(void **state) {
-  (void)state;
+static void a_call_may_be_refused_from_afar(void **) {
   rig r;
   probe a, b;
   noted n, m;
@@ -206,8 +199,7 @@ static void a_call_may_be_refused_from_afar(void **state) {
   rig_end(&r);
 }
 
-static void a_node_that_leaves_knows_of_its_open_calls(void **state) {
-  (void)state;
+static void a_node_that_leaves_knows_of_its_open_calls(void **) {
   pair x;
   noted open, given_up, late;
   pair_init(&x);
@@ -236,8 +228,7 @@ static void a_node_that_leaves_knows_of_its_open_calls(void **state) {
   pair_end(&x);
 }
 
-static void a_late_reply_on_the_way_is_dropped(void **state) {
-  (void)state;
+static void a_late_reply_on_the_way_is_dropped(void **) {
   pair x;
   noted n;
   pair_init(&x);
@@ -256,8 +247,7 @@ static void a_late_reply_on_the_way_is_dropped(void **state) {
   pair_end(&x);
 }
 
-static void remote_monitors_tell_once(void **state) {
-  (void)state;
+static void remote_monitors_tell_once(void **) {
   pair x;
   ph_ref one, gone, named, dead, nobody;
   pair_init(&x);
@@ -289,8 +279,7 @@ static void remote_monitors_tell_once(void **state) {
   pair_end(&x);
 }
 
-static void a_remote_watcher_that_ends_demonitors(void **state) {
-  (void)state;
+static void a_remote_watcher_that_ends_demonitors(void **) {
   pair x;
   ph_ref ref;
   pair_init(&x);
@@ -305,8 +294,7 @@ static void a_remote_watcher_that_ends_demonitors(void **state) {
   pair_end(&x);
 }
 
-static void remote_links_carry_exits(void **state) {
-  (void)state;
+static void remote_links_carry_exits(void **) {
   for (int trap = 0; trap < 2; trap++) {
     pair x;
     pair_init(&x);
@@ -332,8 +320,7 @@ static void remote_links_carry_exits(void **state) {
   }
 }
 
-static void a_reason_too_large_to_travel_is_replaced(void **state) {
-  (void)state;
+static void a_reason_too_large_to_travel_is_replaced(void **) {
   pair x;
   ph_ref ref;
   pair_init(&x);
@@ -353,8 +340,7 @@ static void a_reason_too_large_to_travel_is_replaced(void **state) {
   pair_end(&x);
 }
 
-static void remote_unlink_and_links_to_the_dead(void **state) {
-  (void)state;
+static void remote_unlink_and_links_to_the_dead(void **) {
   pair x;
   pair_init(&x);
   assert_int_equal(ph_link_procs(x.a.p, x.b_at_a), 0);
@@ -374,8 +360,7 @@ static void remote_unlink_and_links_to_the_dead(void **state) {
   pair_end(&x);
 }
 
-static void remote_signals_do_as_local_ones(void **state) {
-  (void)state;
+static void remote_signals_do_as_local_ones(void **) {
   pair x;
   pair_init(&x);
   ph_bytes *boom = reason_text(x.sa, "boom");
@@ -391,8 +376,7 @@ static void remote_signals_do_as_local_ones(void **state) {
 }
 
 /* What is under way when the other node falls, or the link between them is made again. */
-static void a_lost_link_ends_all_that_went_over_it(void **state) {
-  (void)state;
+static void a_lost_link_ends_all_that_went_over_it(void **) {
   for (int reset = 0; reset < 2; reset++) {
     pair x;
     noted call, blocked;
@@ -447,8 +431,7 @@ static void a_lost_link_ends_all_that_went_over_it(void **state) {
 }
 
 /* A LINK sent just before this side hears of the reset goes over the new link. */
-static void a_link_made_during_a_reset_does_not_stay_on_one_side(void **state) {
-  (void)state;
+static void a_link_made_during_a_reset_does_not_stay_on_one_side(void **) {
   pair x;
   pair_init(&x);
   x.b.p->trap_exit = 1;
@@ -463,8 +446,7 @@ static void a_link_made_during_a_reset_does_not_stay_on_one_side(void **state) {
   pair_end(&x);
 }
 
-static void the_same_incarnation_may_come_back_and_another_is_another(void **state) {
-  (void)state;
+static void the_same_incarnation_may_come_back_and_another_is_another(void **) {
   pair x;
   pair_init(&x);
   rig_down(&x.r, 0, 1);

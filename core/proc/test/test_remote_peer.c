@@ -1,8 +1,7 @@
 /* What a peer may do: be slow, hold back, and lie. */
 #include "pair.h"
 
-static void xoff_stops_those_who_can_wait(void **state) {
-  (void)state;
+static void xoff_stops_those_who_can_wait(void **) {
   pair x;
   noted wait, late, call;
   pair_init(&x);
@@ -40,17 +39,11 @@ static void xoff_stops_those_who_can_wait(void **state) {
 /* ---- a peer that lies -------------------------------------------------------------------------
  */
 
-static ph_run read_none(ph_sys *s, ph_proc *p) {
-  (void)s;
-  (void)p;
+static ph_run read_none(ph_sys *, ph_proc *) {
   return PH_RUN_WAIT;
 }
 
-static void end_none(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s;
-  (void)p;
-  (void)reason;
-}
+static void end_none(ph_sys *, ph_proc *, ph_bytes *) {}
 
 static const ph_behaviour sleeper = {"sleeper", read_none, end_none};
 
@@ -69,8 +62,7 @@ static int fill(pair *x, ph_pid to) {
   return n;
 }
 
-static void a_long_mailbox_holds_its_remote_senders_back(void **state) {
-  (void)state;
+static void a_long_mailbox_holds_its_remote_senders_back(void **) {
   pair x;
   noted room, call_room, end_room;
   pair_init(&x);
@@ -105,8 +97,7 @@ static void a_long_mailbox_holds_its_remote_senders_back(void **state) {
 }
 
 /* An XOFF sent just before its node hears of the reset goes over the new link. */
-static void an_xoff_during_a_reset_does_not_stay_on_one_side(void **state) {
-  (void)state;
+static void an_xoff_during_a_reset_does_not_stay_on_one_side(void **) {
   pair x;
   pair_init(&x);
   ph_proc *p = ph_spawn(x.sb, &sleeper, NULL);
@@ -122,8 +113,7 @@ static void an_xoff_during_a_reset_does_not_stay_on_one_side(void **state) {
   pair_end(&x);
 }
 
-static void senders_by_name_are_held_back_too(void **state) {
-  (void)state;
+static void senders_by_name_are_held_back_too(void **) {
   pair x;
   noted room;
   pair_init(&x);
@@ -150,8 +140,7 @@ static void senders_by_name_are_held_back_too(void **state) {
   pair_end(&x);
 }
 
-static void a_peer_can_say_that_so_many_are_full(void **state) {
-  (void)state;
+static void a_peer_can_say_that_so_many_are_full(void **) {
   pair x;
   pair_init(&x);
   ph_nodeent *at = ph_sys_node_named(x.sa, "n1@rig", 6);
@@ -172,8 +161,7 @@ static void a_peer_can_say_that_so_many_are_full(void **state) {
 }
 
 /* It sends whatever it is told; and then the one process reads, and the other never does. */
-static void a_mailbox_is_bounded_for_who_is_not_held_back(void **state) {
-  (void)state;
+static void a_mailbox_is_bounded_for_who_is_not_held_back(void **) {
   pair x;
   pair_init(&x);
   x.sb->mailbox_max = 40000 * sizeof(ph_msg);
@@ -213,8 +201,7 @@ static void a_mailbox_is_bounded_for_who_is_not_held_back(void **state) {
   pair_end(&x);
 }
 
-static void a_lost_node_holds_nobody_back(void **state) {
-  (void)state;
+static void a_lost_node_holds_nobody_back(void **) {
   pair x;
   noted room;
   pair_init(&x);
@@ -265,14 +252,12 @@ static bool is_displaced_by_exit(const char *reason, bool displaces) {
   return is_displaced;
 }
 
-static void an_exit_displaces_if_its_node_says_so(void **state) {
-  (void)state;
+static void an_exit_displaces_if_its_node_says_so(void **) {
   assert_false(is_displaced_by_exit("shutdown", false));
   assert_true(is_displaced_by_exit("killed", true));
 }
 
-static void a_peer_speaks_for_its_own_node_only(void **state) {
-  (void)state;
+static void a_peer_speaks_for_its_own_node_only(void **) {
   rig r;
   probe a, b;
   noted n;
@@ -392,8 +377,7 @@ static void w_random_value(te *t, ph_buf *b, ph_sys *s) {
 
 /* Frames of every type with fields of every kind, whole, cut and with flipped bits: nothing may
  * crash, and the system still works afterwards. */
-static void random_frames_do_no_harm(void **state) {
-  (void)state;
+static void random_frames_do_no_harm(void **) {
   pair x;
   ph_buf f;
   noted n;
@@ -439,8 +423,7 @@ static void random_frames_do_no_harm(void **state) {
   pair_end(&x);
 }
 
-static void records_for_a_peer_are_bounded_by_its_bytes(void **state) {
-  (void)state;
+static void records_for_a_peer_are_bounded_by_its_bytes(void **) {
   pair x;
   ph_buf f;
   pair_init(&x);
@@ -466,8 +449,7 @@ static void records_for_a_peer_are_bounded_by_its_bytes(void **state) {
 
 /* A peer names half a million nodes that nobody knows: no more are noted, and one that comes up is.
  */
-static void talk_of_nodes_leaves_room(void **state) {
-  (void)state;
+static void talk_of_nodes_leaves_room(void **) {
   rig r;
   rig_init(&r, 1);
   ph_sys *s = &r.node[0].sys;
@@ -480,8 +462,7 @@ static void talk_of_nodes_leaves_room(void **state) {
   rig_end(&r);
 }
 
-static void a_node_that_comes_up_says_its_feature_bits(void **state) {
-  (void)state;
+static void a_node_that_comes_up_says_its_feature_bits(void **) {
   rig r;
   rig_init(&r, 1);
   ph_sys *s = &r.node[0].sys;

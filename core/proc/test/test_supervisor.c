@@ -3,8 +3,7 @@
 
 /* ---- order ----------------------------------------------------------------------------------- */
 
-static void starts_in_order_and_stops_in_reverse(void **state) {
-  (void)state;
+static void starts_in_order_and_stops_in_reverse(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -31,8 +30,7 @@ static void starts_in_order_and_stops_in_reverse(void **state) {
   world_end(&w);
 }
 
-static void a_first_start_that_fails_takes_the_others_back(void **state) {
-  (void)state;
+static void a_first_start_that_fails_takes_the_others_back(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ALL, 3, 5000);
@@ -79,8 +77,7 @@ static const restart_case restart_table[] = {
     {PH_REST_FOR_ONE, "PTP", 'b', "shutdown", "-b"},
 };
 
-static void restarts_by_strategy_and_type(void **state) {
-  (void)state;
+static void restarts_by_strategy_and_type(void **) {
   for (size_t i = 0; i < sizeof restart_table / sizeof *restart_table; i++) {
     const restart_case *c = &restart_table[i];
     world w;
@@ -100,8 +97,7 @@ static void restarts_by_strategy_and_type(void **state) {
   }
 }
 
-static void ends_shutdown_shaped_are_clean(void **state) {
-  (void)state;
+static void ends_shutdown_shaped_are_clean(void **) {
   world w;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
   static const struct {
@@ -122,8 +118,7 @@ static void ends_shutdown_shaped_are_clean(void **state) {
   world_end(&w);
 }
 
-static void two_ends_at_once_are_one_restart_of_all(void **state) {
-  (void)state;
+static void two_ends_at_once_are_one_restart_of_all(void **) {
   world w;
   world_init(&w, PH_ONE_FOR_ALL, 1, 5000);
   world_kids(&w, "abc", "PPP");
@@ -136,8 +131,7 @@ static void two_ends_at_once_are_one_restart_of_all(void **state) {
   world_end(&w);
 }
 
-static void too_many_restarts_end_it(void **state) {
-  (void)state;
+static void too_many_restarts_end_it(void **) {
   world w;
   world_init(&w, PH_ONE_FOR_ONE, 2, 1000);
   world_kids(&w, "abc", "PPP");
@@ -164,8 +158,7 @@ static void too_many_restarts_end_it(void **state) {
   world_end(&w);
 }
 
-static void no_restart_at_all_with_a_limit_of_zero(void **state) {
-  (void)state;
+static void no_restart_at_all_with_a_limit_of_zero(void **) {
   world w;
   world_init(&w, PH_ONE_FOR_ONE, 0, 5000);
   world_kids(&w, "ab", "TP");
@@ -180,8 +173,7 @@ static void no_restart_at_all_with_a_limit_of_zero(void **state) {
   world_end(&w);
 }
 
-static void many_restarts_are_all_counted(void **state) {
-  (void)state;
+static void many_restarts_are_all_counted(void **) {
   world w;
   world_init(&w, PH_ONE_FOR_ONE, 100, 1000);
   world_kids(&w, "a", "P");
@@ -205,8 +197,7 @@ static void many_restarts_are_all_counted(void **state) {
 
 /* ---- restarts that fail ---------------------------------------------------------------------- */
 
-static void a_failed_restart_is_tried_again_and_counted(void **state) {
-  (void)state;
+static void a_failed_restart_is_tried_again_and_counted(void **) {
   world w;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
   world_kids(&w, "ab", "PP");
@@ -223,8 +214,7 @@ static void a_failed_restart_is_tried_again_and_counted(void **state) {
   world_end(&w);
 }
 
-static void what_waits_comes_before_the_next_try(void **state) {
-  (void)state;
+static void what_waits_comes_before_the_next_try(void **) {
   world w;
   asked look, restart, delete_, add, end;
   world_init(&w, PH_ONE_FOR_ONE, 9, 5000);
@@ -260,8 +250,7 @@ static void what_waits_comes_before_the_next_try(void **state) {
   world_end(&w);
 }
 
-static void a_failed_restart_of_several_goes_on_where_it_failed(void **state) {
-  (void)state;
+static void a_failed_restart_of_several_goes_on_where_it_failed(void **) {
   world w;
   world_init(&w, PH_REST_FOR_ONE, 3, 5000);
   world_kids(&w, "abcd", "PPPP");
@@ -281,8 +270,7 @@ static void a_failed_restart_of_several_goes_on_where_it_failed(void **state) {
   world_end(&w);
 }
 
-static void those_that_had_ended_run_again_with_the_others(void **state) {
-  (void)state;
+static void those_that_had_ended_run_again_with_the_others(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ALL, 3, 5000);

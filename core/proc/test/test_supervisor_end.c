@@ -3,8 +3,7 @@
 
 /* ---- stopping -------------------------------------------------------------------------------- */
 
-static void shutdown_times_are_kept(void **state) {
-  (void)state;
+static void shutdown_times_are_kept(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -46,8 +45,7 @@ static void shutdown_times_are_kept(void **state) {
   world_end(&w);
 }
 
-static void the_host_may_stop_a_child_in_its_own_way(void **state) {
-  (void)state;
+static void the_host_may_stop_a_child_in_its_own_way(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -73,8 +71,7 @@ static void the_host_may_stop_a_child_in_its_own_way(void **state) {
   world_end(&w);
 }
 
-static void a_held_child_stays_ended(void **state) {
-  (void)state;
+static void a_held_child_stays_ended(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ALL, 3, 5000);
@@ -96,8 +93,7 @@ static void a_held_child_stays_ended(void **state) {
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-static void answers_requests_as_otp(void **state) {
-  (void)state;
+static void answers_requests_as_otp(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -124,8 +120,7 @@ static void answers_requests_as_otp(void **state) {
   world_end(&w);
 }
 
-static void a_temporary_child_leaves_with_its_end(void **state) {
-  (void)state;
+static void a_temporary_child_leaves_with_its_end(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -137,8 +132,7 @@ static void a_temporary_child_leaves_with_its_end(void **state) {
   world_end(&w);
 }
 
-static void an_added_child_whose_start_fails_is_not_kept(void **state) {
-  (void)state;
+static void an_added_child_whose_start_fails_is_not_kept(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ONE, 0, 5000);
@@ -157,8 +151,7 @@ static void an_added_child_whose_start_fails_is_not_kept(void **state) {
   world_end(&w);
 }
 
-static void one_that_has_ended_before_it_is_known_is_treated_as_ended(void **state) {
-  (void)state;
+static void one_that_has_ended_before_it_is_known_is_treated_as_ended(void **) {
   world w;
   asked q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -174,8 +167,7 @@ static void one_that_has_ended_before_it_is_known_is_treated_as_ended(void **sta
   world_end(&w);
 }
 
-static void calls_of_others_are_ignored(void **state) {
-  (void)state;
+static void calls_of_others_are_ignored(void **) {
   world w;
   asked q;
   noted n;
@@ -193,8 +185,7 @@ static void calls_of_others_are_ignored(void **state) {
 
 /* ---- waiting, and ends from outside ---------------------------------------------------------- */
 
-static void while_a_start_is_under_way_all_else_waits(void **state) {
-  (void)state;
+static void while_a_start_is_under_way_all_else_waits(void **) {
   world w;
   asked init, q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -220,8 +211,7 @@ static void while_a_start_is_under_way_all_else_waits(void **state) {
   world_end(&w);
 }
 
-static void its_parent_ends_it_and_nobody_else(void **state) {
-  (void)state;
+static void its_parent_ends_it_and_nobody_else(void **) {
   world w;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
   world_kids(&w, "ab", "PP");
@@ -243,8 +233,7 @@ static void its_parent_ends_it_and_nobody_else(void **state) {
   world_end(&w);
 }
 
-static void killed_it_lets_go_of_everything(void **state) {
-  (void)state;
+static void killed_it_lets_go_of_everything(void **) {
   world w;
   asked init, q;
   world_init(&w, PH_ONE_FOR_ONE, 3, 5000);
@@ -270,8 +259,7 @@ static void killed_it_lets_go_of_everything(void **state) {
   world_end(&w);
 }
 
-static void a_system_that_ends_takes_it_along(void **state) {
-  (void)state;
+static void a_system_that_ends_takes_it_along(void **) {
   for (int what = 0; what < 3; what++) {
     world w;
     asked q;
@@ -368,8 +356,7 @@ static void scene_check(scene *x) {
   rig_run(&w->r);
 }
 
-static void any_allocation_may_fail(void **state) {
-  (void)state;
+static void any_allocation_may_fail(void **) {
   for (int rest = 0; rest < 2; rest++) {
     for (long n = 1;; n++) {
       static scene x;

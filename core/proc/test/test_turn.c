@@ -22,8 +22,7 @@ static ph_run act(ph_sys *s, ph_proc *p) {
   return a->result;
 }
 
-static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s, (void)reason;
+static void ended(ph_sys *, ph_proc *p, ph_bytes *) {
   ((actor *)p->data)->p = NULL;
 }
 
@@ -53,8 +52,7 @@ static void run_for(rig *r, uint64_t ms) {
   for (uint64_t end = r->t.now + PH_MS(ms); r->t.now < end;) run(r);
 }
 
-static void calls_do_not_wait_for_preempted_processes(void **state) {
-  (void)state;
+static void calls_do_not_wait_for_preempted_processes(void **) {
   rig r;
   actor busy[3], pair[2];
   rig_init(&r, 1);
@@ -67,8 +65,7 @@ static void calls_do_not_wait_for_preempted_processes(void **state) {
   rig_end(&r);
 }
 
-static void preempted_processes_share_half_of_the_time(void **state) {
-  (void)state;
+static void preempted_processes_share_half_of_the_time(void **) {
   static const uint64_t slices[] = {2000, SLICE_US}, turns[] = {10, 900, SLICE_US};
   for (int i = 0; i < 6; i++) {
     rig r;
@@ -84,8 +81,7 @@ static void preempted_processes_share_half_of_the_time(void **state) {
 }
 
 /* Flow control between local processes relies on this. */
-static void a_process_that_gives_way_waits_for_preempted_ones(void **state) {
-  (void)state;
+static void a_process_that_gives_way_waits_for_preempted_ones(void **) {
   rig r;
   actor busy, sender;
   rig_init(&r, 1);
@@ -96,8 +92,7 @@ static void a_process_that_gives_way_waits_for_preempted_ones(void **state) {
   rig_end(&r);
 }
 
-static void a_process_that_yields_keeps_its_place_after_a_long_turn(void **state) {
-  (void)state;
+static void a_process_that_yields_keeps_its_place_after_a_long_turn(void **) {
   rig r;
   actor yielder, pair[2];
   rig_init(&r, 1);
@@ -109,8 +104,7 @@ static void a_process_that_yields_keeps_its_place_after_a_long_turn(void **state
   rig_end(&r);
 }
 
-static void a_killed_process_ends_before_later_ones_run(void **state) {
-  (void)state;
+static void a_killed_process_ends_before_later_ones_run(void **) {
   rig r;
   actor busy, later;
   rig_init(&r, 1);
@@ -145,8 +139,7 @@ static void start_bulk(rig *r, bulk *b) {
   assert_int_equal(ph_timer_start(&r->node[0].sys.timers, &b->timer, 0), 0);
 }
 
-static void calls_wait_for_one_slice_of_a_timer_s_work(void **state) {
-  (void)state;
+static void calls_wait_for_one_slice_of_a_timer_s_work(void **) {
   rig r;
   bulk b;
   actor pair[2];
@@ -158,8 +151,7 @@ static void calls_wait_for_one_slice_of_a_timer_s_work(void **state) {
   rig_end(&r);
 }
 
-static void a_timer_s_work_goes_on_beside_busy_processes(void **state) {
-  (void)state;
+static void a_timer_s_work_goes_on_beside_busy_processes(void **) {
   rig r;
   bulk b;
   actor busy, pair[2];

@@ -1,8 +1,7 @@
 /* Waiting and calls on one node. */
 #include "rig.h"
 
-static void a_call_is_answered(void **state) {
-  (void)state;
+static void a_call_is_answered(void **) {
   rig r;
   probe a, b;
   noted n;
@@ -28,8 +27,7 @@ static void a_call_is_answered(void **state) {
   rig_end(&r);
 }
 
-static void a_call_may_be_refused(void **state) {
-  (void)state;
+static void a_call_may_be_refused(void **) {
   rig r;
   probe a, b;
   noted n, slept;
@@ -57,8 +55,7 @@ static void a_call_may_be_refused(void **state) {
   rig_end(&r);
 }
 
-static void a_call_to_nobody_fails_later(void **state) {
-  (void)state;
+static void a_call_to_nobody_fails_later(void **) {
   rig r;
   noted n, named;
   rig_init(&r, 1);
@@ -80,8 +77,7 @@ static void a_call_to_nobody_fails_later(void **state) {
   rig_end(&r);
 }
 
-static void a_target_that_ends_gives_its_reason(void **state) {
-  (void)state;
+static void a_target_that_ends_gives_its_reason(void **) {
   rig r;
   probe a, b;
   noted n, stop;
@@ -109,8 +105,7 @@ static void a_target_that_ends_gives_its_reason(void **state) {
   rig_end(&r);
 }
 
-static void a_call_times_out_and_a_late_reply_is_dropped(void **state) {
-  (void)state;
+static void a_call_times_out_and_a_late_reply_is_dropped(void **) {
   rig r;
   probe b;
   noted n;
@@ -134,8 +129,7 @@ static void a_call_times_out_and_a_late_reply_is_dropped(void **state) {
   rig_end(&r);
 }
 
-static void a_cancelled_wait_is_never_done(void **state) {
-  (void)state;
+static void a_cancelled_wait_is_never_done(void **) {
   rig r;
   probe b;
   noted call, woken, idle;
@@ -163,8 +157,7 @@ static void a_cancelled_wait_is_never_done(void **state) {
   rig_end(&r);
 }
 
-static void only_the_first_wake_counts(void **state) {
-  (void)state;
+static void only_the_first_wake_counts(void **) {
   rig r;
   noted n;
   rig_init(&r, 1);
@@ -189,10 +182,8 @@ typedef struct again {
   int left, *calls;
 } again;
 
-static void again_done(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
+static void again_done(ph_waiter *w, int err, ph_msg *, ph_bytes *) {
   again *x = (again *)(void *)w;
-  (void)m;
-  (void)reason;
   ++*x->calls;
   if (x->left-- == 0) {
     ph_free(w->sys->env, x);
@@ -202,8 +193,7 @@ static void again_done(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
   assert_int_equal(ph_wait(w, x->t->now + PH_MS(10)), 0);
 }
 
-static void done_may_wait_again_and_at_last_free_its_waiter(void **state) {
-  (void)state;
+static void done_may_wait_again_and_at_last_free_its_waiter(void **) {
   rig r;
   int calls = 0;
   rig_init(&r, 1);
@@ -224,16 +214,11 @@ static void done_may_wait_again_and_at_last_free_its_waiter(void **state) {
 }
 
 static ph_waiter *victim;
-static void cancel_victim(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
-  (void)w;
-  (void)err;
-  (void)m;
-  (void)reason;
+static void cancel_victim(ph_waiter *, int, ph_msg *, ph_bytes *) {
   ph_wait_cancel(victim);
 }
 
-static void done_may_cancel_another_that_is_due(void **state) {
-  (void)state;
+static void done_may_cancel_another_that_is_due(void **) {
   rig r;
   ph_waiter first;
   noted second;
@@ -249,8 +234,7 @@ static void done_may_cancel_another_that_is_due(void **state) {
   rig_end(&r);
 }
 
-static void many_waits_end_over_several_runs(void **state) {
-  (void)state;
+static void many_waits_end_over_several_runs(void **) {
   enum { MANY = 2000 };
   rig r;
   noted *n = malloc(MANY * sizeof *n);
@@ -273,8 +257,7 @@ static void many_waits_end_over_several_runs(void **state) {
   free(n);
 }
 
-static void one_waiter_has_its_turn_in_a_run(void **state) {
-  (void)state;
+static void one_waiter_has_its_turn_in_a_run(void **) {
   enum { MANY = 5 };
   rig r;
   noted n[MANY], woken;
@@ -314,8 +297,7 @@ static ph_sys *begin_guarded(rig *r, noted *n) {
 }
 
 /* After a pause a start function does not go on before the hubs have looked at their leases. */
-static void the_guard_comes_before_whoever_waits(void **state) {
-  (void)state;
+static void the_guard_comes_before_whoever_waits(void **) {
   rig r;
   noted n;
   (void)begin_guarded(&r, &n);
@@ -325,21 +307,17 @@ static void the_guard_comes_before_whoever_waits(void **state) {
   rig_end(&r);
 }
 
-static ph_run computes(ph_sys *s, ph_proc *p) {
+static ph_run computes(ph_sys *, ph_proc *p) {
   te *t = p->data;
-  (void)s;
   t->now += PH_MS(10);
   return PH_RUN_AGAIN;
 }
 
-static void forget(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s, (void)p, (void)reason;
-}
+static void forget(ph_sys *, ph_proc *, ph_bytes *) {}
 
 /* The pause falls into the turn of a process that wants another one. */
-static void the_guard_comes_before_whoever_waits_beside_one_that_computes(void **state) {
+static void the_guard_comes_before_whoever_waits_beside_one_that_computes(void **) {
   static const ph_behaviour busy = {.run = computes, .ended = forget};
-  (void)state;
   rig r;
   noted n;
   ph_sys *s = begin_guarded(&r, &n);
@@ -354,14 +332,12 @@ typedef struct pausing {
   te *t;
 } pausing;
 
-static void pauses(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
-  (void)err, (void)m, (void)reason;
+static void pauses(ph_waiter *w, int, ph_msg *, ph_bytes *) {
   ((pausing *)(void *)w)->t->now += PH_MS(10);
 }
 
 /* The pause falls into what another one does that was woken at the same time. */
-static void the_guard_comes_between_two_that_were_woken(void **state) {
-  (void)state;
+static void the_guard_comes_between_two_that_were_woken(void **) {
   for (int turns = 0; turns < 2; turns++) {
     rig r;
     noted n;
@@ -378,8 +354,7 @@ static void the_guard_comes_between_two_that_were_woken(void **state) {
   }
 }
 
-static void waits_under_way_do_not_outlive_the_system(void **state) {
-  (void)state;
+static void waits_under_way_do_not_outlive_the_system(void **) {
   rig r;
   noted waits, woken;
   rig_init(&r, 1);
@@ -395,8 +370,7 @@ static void waits_under_way_do_not_outlive_the_system(void **state) {
   ph_wait_cancel(&woken.w);
 }
 
-static void a_held_process_reads_nothing(void **state) {
-  (void)state;
+static void a_held_process_reads_nothing(void **) {
   rig r;
   probe a;
   rig_init(&r, 1);
@@ -422,8 +396,7 @@ static ph_msg *capture(ph_sys *s) {
   return m;
 }
 
-static void a_capture_is_read_next_and_holds_its_process(void **state) {
-  (void)state;
+static void a_capture_is_read_next_and_holds_its_process(void **) {
   rig r;
   probe a;
   noted n;

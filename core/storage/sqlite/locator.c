@@ -17,8 +17,7 @@ struct lph_part_map {
   ph_index parts;   /* by the hash of a record's name */
 };
 
-static bool any(const void *item, const void *key) {
-  (void)item, (void)key;
+static bool any(const void *, const void *) {
   return true;
 }
 

@@ -111,8 +111,7 @@ static const sqlite3_io_methods LOG_METHODS = {.iVersion = 1,
                                                .xSectorSize = log_sector_size,
                                                .xDeviceCharacteristics = log_characteristics};
 
-static int open_file(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out) {
-  (void)self;
+static int open_file(sqlite3_vfs *, const char *name, sqlite3_file *file, int flags, int *out) {
   if (!(flags & SQLITE_OPEN_WAL)) return real_vfs->xOpen(real_vfs, name, file, flags, out);
   int code = real_vfs->xOpen(real_vfs, name, real_of(file), flags, out);
   file->pMethods = real_of(file)->pMethods ? &LOG_METHODS : NULL;

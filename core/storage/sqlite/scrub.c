@@ -73,8 +73,7 @@ static int write_page(sqlite3_file *file, const void *bytes, int n, sqlite3_int6
   return override_of(file)->real->xWrite(file, bytes, n, offset);
 }
 
-static int open_file(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out) {
-  (void)self;
+static int open_file(sqlite3_vfs *, const char *name, sqlite3_file *file, int flags, int *out) {
   int code = real_vfs->xOpen(real_vfs, name, file, flags, out);
   if (code || !(flags & SQLITE_OPEN_MAIN_DB)) return code;
   override *o = override_of(file);

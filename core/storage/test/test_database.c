@@ -44,8 +44,7 @@ static void put(unsigned format, const char *key, const char *value) {
   assert_int_equal(write_one(format, key, value, false), 0);
 }
 
-static bool needs_keyed(ph_hub *h, ph_key id) {
-  (void)h, (void)id;
+static bool needs_keyed(ph_hub *, ph_key) {
   return true;
 }
 
@@ -93,8 +92,7 @@ static void remove_folder(void) {
   assert_int_equal(rmdir(folder), 0); /* no other file is left */
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   const char *tmp = getenv("TMPDIR");
   snprintf(folder, sizeof folder, "%s/phub-database-XXXXXX", tmp ? tmp : "/tmp");
   assert_non_null(mkdtemp(folder));
@@ -102,15 +100,13 @@ static int setup(void **state) {
   return reopen();
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   lph_db_close(&db);
   remove_folder();
   return 0;
 }
 
-static void the_first_write_in_format_2_converts_for_good(void **state) {
-  (void)state;
+static void the_first_write_in_format_2_converts_for_good(void **) {
   put(0, "ca", "spec");
   put(1, "ta", "no state");
   assert_int_equal(version_of(LPH_DATABASE), 1);
@@ -126,16 +122,14 @@ static void the_first_write_in_format_2_converts_for_good(void **state) {
   assert_false(has_copy());
 }
 
-static void the_log_stays_short_while_small_commits_repeat_a_page(void **state) {
+static void the_log_stays_short_while_small_commits_repeat_a_page(void **) {
   enum { COMMITS = 1500 };
-  (void)state;
   for (int i = 0; i < COMMITS; i++) put(3, "va", i % 2 ? "odd" : "even");
   assert_in_range(db.log_size, 1, COMMITS / 2 * db.page_size);
   assert_int_equal(reopen(), 1);
 }
 
-static void states_of_format_1_are_kept_in_a_copy(void **state) {
-  (void)state;
+static void states_of_format_1_are_kept_in_a_copy(void **) {
   struct stat st;
   put(1, "ca", "spec");
   put(1, "sa", "state");
@@ -152,8 +146,7 @@ static void states_of_format_1_are_kept_in_a_copy(void **state) {
   assert_int_equal(version_of(LPH_DATABASE), 1);
 }
 
-static void a_copy_that_fails_fails_the_write(void **state) {
-  (void)state;
+static void a_copy_that_fails_fails_the_write(void **) {
   struct rlimit before, small;
   put(1, "sa", "state");
   assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
@@ -194,8 +187,7 @@ static bool convert_and_crash(int steps) {
   return WEXITSTATUS(status) == CRASHED;
 }
 
-static void a_crash_leaves_one_format_or_the_other(void **state) {
-  (void)state;
+static void a_crash_leaves_one_format_or_the_other(void **) {
   int steps = 1;
   put(1, "sa", "state");
   for (; convert_and_crash(steps) && reopen() == 1; steps += 7) {
@@ -208,8 +200,7 @@ static void a_crash_leaves_one_format_or_the_other(void **state) {
   assert_int_equal(query(LPH_FORMAT_1, "SELECT count(*) FROM records"), 1);
 }
 
-static void discarded_states_are_kept_apart(void **state) {
-  (void)state;
+static void discarded_states_are_kept_apart(void **) {
   put(2, DISCARDED_1, "first");
   put(2, DISCARDED_1, "first");
   put(2, DISCARDED_2, "second");
@@ -226,8 +217,7 @@ static void discarded_states_are_kept_apart(void **state) {
   assert_int_equal(count_discarded(LPH_DATABASE), 1);
 }
 
-static void rewrites_and_backups_keep_format_2(void **state) {
-  (void)state;
+static void rewrites_and_backups_keep_format_2(void **) {
   char backup[PATH_MAX + 32];
   put(1, "sa", "state");
   remove_folder();
@@ -244,8 +234,7 @@ static void rewrites_and_backups_keep_format_2(void **state) {
   assert_int_equal(unlink(lph_file(folder, "backup").text), 0);
 }
 
-static void a_wrong_checksum_names_the_child(void **state) {
-  (void)state;
+static void a_wrong_checksum_names_the_child(void **) {
   for (const char *const *key = (const char *[]){"rpurse", "vpurse", NULL}; *key; key++) {
     put(2, *key, "value");
     query(LPH_DATABASE, "UPDATE records SET value = x'00'");
@@ -256,8 +245,7 @@ static void a_wrong_checksum_names_the_child(void **state) {
   }
 }
 
-static void a_forked_process_keeps_no_lock_of_a_closed_database(void **state) {
-  (void)state;
+static void a_forked_process_keeps_no_lock_of_a_closed_database(void **) {
   put(2, "m", "cluster");
   pid_t pid = fork();
   assert_true(pid >= 0);
@@ -273,8 +261,7 @@ static void a_forked_process_keeps_no_lock_of_a_closed_database(void **state) {
 }
 
 /* Rows that change their size make SQLite rebalance pages, which leaves copies: see scrub.h. */
-static void no_file_has_a_replaced_record_after_a_purge(void **state) {
-  (void)state;
+static void no_file_has_a_replaced_record_after_a_purge(void **) {
   enum { RECORDS = 1500, ROUNDS = 4 };
   static char bytes[1 << 20];
   char key[16], value[112];
@@ -341,8 +328,7 @@ static void check_that_remains_go(void) {
   assert_int_equal(query(LPH_DATABASE, "SELECT sum(ltrim(state) = 'public') FROM discarded"), 2400);
 }
 
-static void an_erasure_scrubs_the_pages_of_earlier_releases(void **state) {
-  (void)state;
+static void an_erasure_scrubs_the_pages_of_earlier_releases(void **) {
   static const uint8_t erasure[] = {BIN_8, 10, 'x', 0, 0, 0, 0, 0, 0, 0, 0, 'a', NIL};
   leave_remains_in_old_pages();
   assert_int_equal(lph_db_write(&db, erasure, sizeof erasure, false, 2), 0);
@@ -362,8 +348,7 @@ static int refuse_first_write(sqlite3_file *file, const void *from, int n, sqlit
   return SQLITE_IOERR_WRITE;
 }
 
-static void a_scrub_outlasts_an_unreadable_page_and_a_failed_write(void **state) {
-  (void)state;
+static void a_scrub_outlasts_an_unreadable_page_and_a_failed_write(void **) {
   sqlite3_file *file = NULL;
   leave_remains_in_old_pages();
   assert_int_equal(sqlite3_file_control(db.sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file), 0);
@@ -379,13 +364,11 @@ static void a_scrub_outlasts_an_unreadable_page_and_a_failed_write(void **state)
   assert_false(has_secret());
 }
 
-static int refuse_read(sqlite3_file *file, void *to, int n, sqlite3_int64 offset) {
-  (void)file, (void)to, (void)n, (void)offset;
+static int refuse_read(sqlite3_file *, void *, int, sqlite3_int64) {
   return SQLITE_IOERR_READ;
 }
 
-static void a_scrub_notes_its_errors_and_is_repeated_on_request(void **state) {
-  (void)state;
+static void a_scrub_notes_its_errors_and_is_repeated_on_request(void **) {
   sqlite3_file *file = NULL;
   leave_remains_in_old_pages();
   assert_int_equal(sqlite3_file_control(db.sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file), 0);
@@ -409,8 +392,7 @@ static void a_scrub_notes_its_errors_and_is_repeated_on_request(void **state) {
   assert_false(has_secret());
 }
 
-static void a_request_during_a_scrub_with_errors_repeats_it(void **state) {
-  (void)state;
+static void a_request_during_a_scrub_with_errors_repeats_it(void **) {
   sqlite3_file *file = NULL;
   leave_remains_in_old_pages();
   assert_int_equal(sqlite3_file_control(db.sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file), 0);
@@ -427,8 +409,7 @@ static void a_request_during_a_scrub_with_errors_repeats_it(void **state) {
   assert_false(has_secret());
 }
 
-static void a_verification_scrubs_the_pages_of_earlier_releases(void **state) {
-  (void)state;
+static void a_verification_scrubs_the_pages_of_earlier_releases(void **) {
   leave_remains_in_old_pages();
   assert_int_equal(lph_db_verify(&db), 0);
   check_that_remains_go();

@@ -137,8 +137,7 @@ static void check_lookups(void) {
   }
 }
 
-static bool needs_keyed(ph_hub *h, ph_key id) {
-  (void)h, (void)id;
+static bool needs_keyed(ph_hub *, ph_key) {
   return true;
 }
 
@@ -197,16 +196,14 @@ static int setup(void **state) {
   return reopen();
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   lph_db_close(&db);
   lph_lookup_deinit(&lookup);
   lph_files_remove(folder);
   return 0;
 }
 
-static void random_writes_are_read_back_before_during_and_after_the_conversion(void **state) {
-  (void)state;
+static void random_writes_are_read_back_before_during_and_after_the_conversion(void **) {
   fill(2);
   for (int round = 0; round < 600; round++) {
     uint32_t first = draw(CHILDREN) * PER_CHILD;
@@ -243,8 +240,7 @@ static int erase_some(size_t bytes) {
 }
 
 /* The conversion runs ahead of the erasure, beside it, or after it. */
-static void an_erasure_during_the_conversion_deletes_exactly_its_records(void **state) {
-  (void)state;
+static void an_erasure_during_the_conversion_deletes_exactly_its_records(void **) {
   for (int converts_from = 0; converts_from < 40; converts_from += 3) {
     int writes = 0;
     fill(2);
@@ -284,8 +280,7 @@ static bool convert_until_killed(int steps) {
   return WIFSIGNALED(status);
 }
 
-static void a_kill_during_the_conversion_loses_nothing(void **state) {
-  (void)state;
+static void a_kill_during_the_conversion_loses_nothing(void **) {
   int in_format_2 = 0, half_done = 0;
   fill(2);
   for (int steps = 1; convert_until_killed(steps); steps += 5 + steps / 3) {
@@ -300,8 +295,7 @@ static void a_kill_during_the_conversion_loses_nothing(void **state) {
 }
 
 /* The limit on the size of files rises until the conversion is complete. */
-static void a_full_disk_during_the_conversion_loses_nothing(void **state) {
-  (void)state;
+static void a_full_disk_during_the_conversion_loses_nothing(void **) {
   struct rlimit before;
   int failed_writes = 0, failed_steps = 0;
   fill(2);
@@ -324,8 +318,7 @@ static void a_full_disk_during_the_conversion_loses_nothing(void **state) {
   finish_conversion();
 }
 
-static void a_write_that_fails_leaves_no_trace_in_the_locator(void **state) {
-  (void)state;
+static void a_write_that_fails_leaves_no_trace_in_the_locator(void **) {
   fill(3);
   query("CREATE TEMP TRIGGER fails BEFORE UPDATE ON storage BEGIN SELECT raise(FAIL, 'no'); END");
   for (uint32_t i = 0; i < RECORDS; i += 3) set_at_random(i);
@@ -335,8 +328,7 @@ static void a_write_that_fails_leaves_no_trace_in_the_locator(void **state) {
   assert_int_equal(reopen(), 0);
 }
 
-static void damage_is_found_and_a_complete_write_repairs_it(void **state) {
-  (void)state;
+static void damage_is_found_and_a_complete_write_repairs_it(void **) {
   static const char *const damage[] = {
       "UPDATE children SET bundle = x'00' WHERE number = 1",
       "UPDATE children SET parts = 0 WHERE number = 1",
@@ -382,8 +374,7 @@ static double pages_per_change(unsigned format, uint32_t state_size) {
   return pages;
 }
 
-static void a_write_notices_that_the_head_of_the_last_write_is_gone(void **state) {
-  (void)state;
+static void a_write_notices_that_the_head_of_the_last_write_is_gone(void **) {
   set(0, 20);
   assert_int_equal(commit(3, false), 0);
   query("DELETE FROM children");
@@ -391,8 +382,7 @@ static void a_write_notices_that_the_head_of_the_last_write_is_gone(void **state
   assert_int_equal(commit(3, false), PH_EDAMAGED);
 }
 
-static void a_commit_writes_few_pages(void **state) {
-  (void)state;
+static void a_commit_writes_few_pages(void **) {
   double before = pages_per_change(2, 250), small = pages_per_change(3, 250);
   double large = pages_per_change(3, LONGEST); /* of which only the first bytes change */
   print_message("pages: %.1f in format 2, %.1f in format 3, %.1f with a large state\n", before,
@@ -410,8 +400,7 @@ static long write_calls(void) {
   return strtol(strstr(text, "syscw:") + strlen("syscw:"), NULL, 10);
 }
 
-static void a_commit_takes_few_system_calls(void **state) {
-  (void)state;
+static void a_commit_takes_few_system_calls(void **) {
   if (access("/proc/self/io", R_OK)) skip();
   pages_written();
   long before = write_calls();

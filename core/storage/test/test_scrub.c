@@ -49,8 +49,7 @@ static sqlite3_stmt *prepare(const char *text) {
   return s;
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   const char *tmp = getenv("TMPDIR");
   snprintf(folder, sizeof folder, "%s/phub-scrub-XXXXXX", tmp ? tmp : "/tmp");
   assert_non_null(mkdtemp(folder));
@@ -60,8 +59,7 @@ static int setup(void **state) {
   return code ? code : sqlite3_file_control(sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file);
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   int code = sqlite3_close(sql);
   lph_files_remove(folder);
   return code;
@@ -167,15 +165,13 @@ static bool is_scrubbed(int cell_at) {
   return memcmp(page, written, PAGE) != 0;
 }
 
-static void a_leaf_with_a_damaged_header_keeps_its_cells(void **state) {
-  (void)state;
+static void a_leaf_with_a_damaged_header_keeps_its_cells(void **) {
   assert_true(is_scrubbed(256));
   assert_false(is_scrubbed(255));
   assert_false(is_scrubbed(PAGE));
 }
 
-static void nothing_changes_where_a_page_number_can_look_like_a_leaf(void **state) {
-  (void)state;
+static void nothing_changes_where_a_page_number_can_look_like_a_leaf(void **) {
   assert_int_equal(truncate(lph_file(folder, LPH_DATABASE).text, (off_t)PAGE * 0x07000000), 0);
   assert_false(is_scrubbed(256));
 }

@@ -340,8 +340,7 @@ static int world_end(world *w) {
 
 /* ---- Directed tests */
 
-static void a_node_that_connects_after_the_request_is_heard_once(void **state) {
-  (void)state;
+static void a_node_that_connects_after_the_request_is_heard_once(void **) {
   world *w = world_new(0);
   w->is_lagging[THIRD][SOURCE] = true; /* the relay waits for this mark */
   move(w, TARGET);
@@ -352,8 +351,7 @@ static void a_node_that_connects_after_the_request_is_heard_once(void **state) {
   assert_int_equal(world_end(w), 0);
 }
 
-static void the_relay_waits_for_a_node_that_the_target_does_not_see_yet(void **state) {
-  (void)state;
+static void the_relay_waits_for_a_node_that_the_target_does_not_see_yet(void **) {
   world *w = world_new(0);
   join(w, LATE, SOURCE);
   publish(w, LATE);
@@ -364,8 +362,7 @@ static void the_relay_waits_for_a_node_that_the_target_does_not_see_yet(void **s
   assert_int_equal(world_end(w), 0);
 }
 
-static void a_node_that_leaves_without_a_mark_causes_no_notice(void **state) {
-  (void)state;
+static void a_node_that_leaves_without_a_mark_causes_no_notice(void **) {
   world *w = world_new(0);
   join_all(w);
   drain(w);
@@ -375,8 +372,7 @@ static void a_node_that_leaves_without_a_mark_causes_no_notice(void **state) {
   assert_int_equal(world_end(w), 0);
 }
 
-static void a_mark_that_is_lost_with_a_link_doubles_nothing(void **state) {
-  (void)state;
+static void a_mark_that_is_lost_with_a_link_doubles_nothing(void **) {
   world *w = world_new(0);
   w->is_lagging[THIRD][SOURCE] = true;
   move(w, TARGET);
@@ -388,8 +384,7 @@ static void a_mark_that_is_lost_with_a_link_doubles_nothing(void **state) {
   assert_int_equal(world_end(w), 1);
 }
 
-static void a_mark_of_an_earlier_session_doubles_nothing(void **state) {
-  (void)state;
+static void a_mark_of_an_earlier_session_doubles_nothing(void **) {
   world *w = world_new(0);
   w->is_lagging[SOURCE][THIRD] = true; /* THIRD does not learn of the new session */
   reset_link(w, THIRD, SOURCE);
@@ -402,8 +397,7 @@ static void a_mark_of_an_earlier_session_doubles_nothing(void **state) {
   assert_int_equal(world_end(w), 1);
 }
 
-static void the_target_waits_for_a_mark_that_is_under_way(void **state) {
-  (void)state;
+static void the_target_waits_for_a_mark_that_is_under_way(void **) {
   world *w = world_new(0);
   hand_over(w, TARGET);
   drain(w);
@@ -414,8 +408,7 @@ static void the_target_waits_for_a_mark_that_is_under_way(void **state) {
   assert_int_equal(world_end(w), 0);
 }
 
-static void the_marks_of_two_moves_keep_their_order(void **state) {
-  (void)state;
+static void the_marks_of_two_moves_keep_their_order(void **) {
   world *w = world_new(0);
   join_all(w);
   drain(w);
@@ -428,8 +421,7 @@ static void the_marks_of_two_moves_keep_their_order(void **state) {
   assert_int_equal(world_end(w), 0);
 }
 
-static void a_node_that_has_come_and_left_is_heard_once_after_two_moves(void **state) {
-  (void)state;
+static void a_node_that_has_come_and_left_is_heard_once_after_two_moves(void **) {
   world *w = world_new(0);
   join(w, LATE, SOURCE);
   drain(w);
@@ -443,8 +435,7 @@ static void a_node_that_has_come_and_left_is_heard_once_after_two_moves(void **s
   assert_int_equal(world_end(w), 0);
 }
 
-static void a_list_that_is_lost_with_a_link_doubles_nothing(void **state) {
-  (void)state;
+static void a_list_that_is_lost_with_a_link_doubles_nothing(void **) {
   world *w = world_new(0);
   join(w, LATE, SOURCE);
   see(w, LATE, TARGET); /* it keeps its messages for TARGET from now on */
@@ -475,22 +466,19 @@ static world *time_out_behind_a_stalled_link(void) {
   return w;
 }
 
-static void a_link_that_is_stalled_beyond_the_move_doubles_nothing(void **state) {
-  (void)state;
+static void a_link_that_is_stalled_beyond_the_move_doubles_nothing(void **) {
   world *w = time_out_behind_a_stalled_link();
   pass_time(w, 60000);
   (void)world_end(w);
 }
 
-static void a_stalled_link_doubles_nothing_in_the_next_move(void **state) {
-  (void)state;
+static void a_stalled_link_doubles_nothing_in_the_next_move(void **) {
   world *w = time_out_behind_a_stalled_link();
   hand_over(w, SOURCE);
   (void)world_end(w);
 }
 
-static void other_publishers_are_heard_while_a_link_is_stalled(void **state) {
-  (void)state;
+static void other_publishers_are_heard_while_a_link_is_stalled(void **) {
   world *w = time_out_behind_a_stalled_link();
   publish(w, SOURCE);
   publish(w, TARGET);
@@ -501,16 +489,14 @@ static void other_publishers_are_heard_while_a_link_is_stalled(void **state) {
   (void)world_end(w);
 }
 
-static void messages_that_are_skipped_after_the_notice_get_another_one(void **state) {
-  (void)state;
+static void messages_that_are_skipped_after_the_notice_get_another_one(void **) {
   world *w = time_out_behind_a_stalled_link();
   publish(w, THIRD);
   assert_int_equal(world_end(w), 2);
 }
 
 /* THIRD does not know the new subscription yet, so the target has nothing to skip. */
-static void a_message_that_misses_the_target_after_the_notice_gets_another_one(void **state) {
-  (void)state;
+static void a_message_that_misses_the_target_after_the_notice_gets_another_one(void **) {
   world *w = world_new(0);
   w->is_lagging[TARGET][THIRD] = true;
   move(w, TARGET);
@@ -521,8 +507,7 @@ static void a_message_that_misses_the_target_after_the_notice_gets_another_one(v
   assert_int_equal(world_end(w), 2);
 }
 
-static void a_node_that_the_relay_loses_before_the_request_is_heard_once(void **state) {
-  (void)state;
+static void a_node_that_the_relay_loses_before_the_request_is_heard_once(void **) {
   world *w = world_new(0);
   w->is_lagging[TARGET][SOURCE] = true;
   move(w, TARGET);
@@ -537,8 +522,7 @@ static void a_node_that_the_relay_loses_before_the_request_is_heard_once(void **
   (void)world_end(w);
 }
 
-static void a_source_that_crashes_after_the_handover_doubles_nothing(void **state) {
-  (void)state;
+static void a_source_that_crashes_after_the_handover_doubles_nothing(void **) {
   world *w = world_new(0);
   w->is_lagging[THIRD][TARGET] = true;
   reset_link(w, THIRD, TARGET); /* THIRD keeps its messages for TARGET from now on */
@@ -562,8 +546,7 @@ static void publish_and_drain(world *w) {
   }
 }
 
-static void no_failed_allocation_doubles_a_message_or_hides_a_loss(void **state) {
-  (void)state;
+static void no_failed_allocation_doubles_a_message_or_hides_a_loss(void **) {
   bool has_failed = true;
   for (long n = 1; has_failed; n++) {
     world *w = world_new((uint64_t)n);
@@ -600,8 +583,7 @@ static void play_damaged_list(int from, size_t at, uint8_t byte) {
   (void)world_end(w);
 }
 
-static void a_damaged_list_does_not_stop_a_subscription(void **state) {
-  (void)state;
+static void a_damaged_list_does_not_stop_a_subscription(void **) {
   enum { LIST_BYTES = 25 };
   static const uint8_t bytes[] = {0, 1, 'x', 0x90, 0x91, 0x9f, 0xc0, 0xc1, 0xdd, 0xff};
   for (size_t at = 0; at < LIST_BYTES; at++) {
@@ -724,34 +706,28 @@ static void play_all(unsigned faults) {
   for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride()) (void)play(seed, faults);
 }
 
-static void nodes_that_join_and_leave_cause_no_loss_and_no_notice(void **state) {
-  (void)state;
+static void nodes_that_join_and_leave_cause_no_loss_and_no_notice(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(SEEDS); seed += te_stride())
     if (play(seed, LEAVES)) fail_msg("seed %d: a needless notice", (int)seed);
 }
 
-static void broken_links_double_nothing_and_each_loss_has_a_notice(void **state) {
-  (void)state;
+static void broken_links_double_nothing_and_each_loss_has_a_notice(void **) {
   play_all(RESETS);
 }
 
-static void stalled_links_double_nothing_and_each_loss_has_a_notice(void **state) {
-  (void)state;
+static void stalled_links_double_nothing_and_each_loss_has_a_notice(void **) {
   play_all(STALLS);
 }
 
-static void lost_nodes_double_nothing_and_each_loss_has_a_notice(void **state) {
-  (void)state;
+static void lost_nodes_double_nothing_and_each_loss_has_a_notice(void **) {
   play_all(LOSSES);
 }
 
-static void failed_allocations_double_nothing_and_each_loss_has_a_notice(void **state) {
-  (void)state;
+static void failed_allocations_double_nothing_and_each_loss_has_a_notice(void **) {
   play_all(NO_MEMORY);
 }
 
-static void mixed_faults_double_nothing_and_each_loss_has_a_notice(void **state) {
-  (void)state;
+static void mixed_faults_double_nothing_and_each_loss_has_a_notice(void **) {
   play_all(RESETS | STALLS | LOSSES | NO_MEMORY);
 }
 

@@ -56,8 +56,7 @@ static void show(const ph_msg *m, char *out, size_t size) {
     assert_string_equal(shown_, text);                                                             \
   } while (0)
 
-static void subscribers_hear_what_is_published_after_they_came(void **state) {
-  (void)state;
+static void subscribers_hear_what_is_published_after_they_came(void **) {
   town x;
   probe a, b;
   town_init(&x);
@@ -83,8 +82,7 @@ static void subscribers_hear_what_is_published_after_they_came(void **state) {
   town_end(&x);
 }
 
-static void publishers_give_way_until_a_subscriber_has_had_its_turn(void **state) {
-  (void)state;
+static void publishers_give_way_until_a_subscriber_has_had_its_turn(void **) {
   town x;
   probe a;
   town_init(&x);
@@ -102,8 +100,7 @@ static void publishers_give_way_until_a_subscriber_has_had_its_turn(void **state
   town_end(&x);
 }
 
-static void a_process_that_ends_has_left(void **state) {
-  (void)state;
+static void a_process_that_ends_has_left(void **) {
   town x;
   probe a, b;
   town_init(&x);
@@ -122,8 +119,7 @@ static void a_process_that_ends_has_left(void **state) {
   town_end(&x);
 }
 
-static void subscribing_again_changes_options_and_info(void **state) {
-  (void)state;
+static void subscribing_again_changes_options_and_info(void **) {
   town x;
   probe a, b;
   const uint8_t info = 7;
@@ -144,8 +140,7 @@ static void subscribing_again_changes_options_and_info(void **state) {
   town_end(&x);
 }
 
-static void one_that_does_not_read_costs_no_more_than_its_limit(void **state) {
-  (void)state;
+static void one_that_does_not_read_costs_no_more_than_its_limit(void **) {
   town x;
   probe a;
   town_init(&x);
@@ -174,8 +169,7 @@ static void one_that_does_not_read_costs_no_more_than_its_limit(void **state) {
   town_end(&x);
 }
 
-static void records_of_messages_are_used_again_and_then_freed(void **state) {
-  (void)state;
+static void records_of_messages_are_used_again_and_then_freed(void **) {
   enum { N = 200 };
   town x;
   probe a;
@@ -197,8 +191,7 @@ static void records_of_messages_are_used_again_and_then_freed(void **state) {
   town_end(&x);
 }
 
-static void large_messages_fill_a_mailbox_sooner(void **state) {
-  (void)state;
+static void large_messages_fill_a_mailbox_sooner(void **) {
   enum { SIZE = 300 * 1024 };
   town x;
   probe a;
@@ -223,8 +216,7 @@ static void large_messages_fill_a_mailbox_sooner(void **state) {
 }
 
 /* So many that not all get an event at once. */
-static void a_large_topic_keeps_order_and_membership(void **state) {
-  (void)state;
+static void a_large_topic_keeps_order_and_membership(void **) {
   enum { MANY = 2500 };
   town x;
   town_init(&x);
@@ -256,8 +248,7 @@ static void a_large_topic_keeps_order_and_membership(void **state) {
 }
 
 /* ... and whoever changes its options meanwhile gets each message once. */
-static void options_change_while_messages_wait(void **state) {
-  (void)state;
+static void options_change_while_messages_wait(void **) {
   enum { MANY = 2500, STEP = 500 };
   const uint8_t info = 7;
   ph_topic_options with_info = {.limit = 50, .info = &info, .n = 1};
@@ -295,8 +286,7 @@ static void options_change_while_messages_wait(void **state) {
 }
 
 /* A turn of a subscriber costs as much as a delivery, so waiting messages should share one. */
-static void a_burst_in_a_large_topic_arrives_in_batches_below_the_limit(void **state) {
-  (void)state;
+static void a_burst_in_a_large_topic_arrives_in_batches_below_the_limit(void **) {
   enum { MANY = 1200, BURST = 12 };
   const size_t limits[] = {1000, 8, 1}, first_batch[] = {BURST, 3, 1};
   town x;
@@ -327,8 +317,7 @@ static void a_burst_in_a_large_topic_arrives_in_batches_below_the_limit(void **s
   free(p);
 }
 
-static void a_flood_in_a_large_topic_is_counted(void **state) {
-  (void)state;
+static void a_flood_in_a_large_topic_is_counted(void **) {
   enum { MANY = 1500, FLOOD = 3000 };
   town x;
   town_init(&x);
@@ -355,8 +344,7 @@ static void a_flood_in_a_large_topic_is_counted(void **state) {
 }
 
 /* Each allocation is refused once: nothing is lost without being counted. */
-static void lack_of_memory_loses_nothing_in_silence(void **state) {
-  (void)state;
+static void lack_of_memory_loses_nothing_in_silence(void **) {
   for (long n = 1;; n++) {
     town x;
     probe a, b;

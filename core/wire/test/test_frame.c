@@ -25,8 +25,7 @@ typedef struct world {
 
 static world w;
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   memset(&w, 0, sizeof w);
   te_init(&w.t, 1);
   ph_buf_init(&w.stream, &w.t.env);
@@ -34,8 +33,7 @@ static int setup(void **state) {
   return 0;
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   ph_buf_deinit(&w.stream);
   return atomic_load(&w.t.live) == 0 ? 0 : -1;
 }
@@ -115,8 +113,7 @@ static int feed_all(ph_splitter *s, size_t max_chunk) {
   return rc;
 }
 
-static void any_chunking_gives_the_same_messages(void **state) {
-  (void)state;
+static void any_chunking_gives_the_same_messages(void **) {
   static const size_t chunks[] = {1, 2, 7, 100, 5000, 64 * 1024, 10 << 20};
   for (size_t round = 0; round < 7; round++) {
     w.count = w.received = 0;
@@ -130,8 +127,7 @@ static void any_chunking_gives_the_same_messages(void **state) {
   }
 }
 
-static void whole_frames_are_not_copied(void **state) {
-  (void)state;
+static void whole_frames_are_not_copied(void **) {
   for (int i = 0; i < 10; i++)
     put_frame(PH_FRAME_DATA, expect_message(PH_FRAME_DATA, 1000)->fill, 1000);
   ph_splitter s;
@@ -144,8 +140,7 @@ static void whole_frames_are_not_copied(void **state) {
   ph_splitter_deinit(&s);
 }
 
-static void memory_follows_what_was_received(void **state) {
-  (void)state;
+static void memory_follows_what_was_received(void **) {
   ph_splitter s;
   ph_splitter_init(&s, &w.t.env, MAX_FRAME, MAX_MESSAGE);
   size_t before = atomic_load(&w.t.bytes);
@@ -177,8 +172,7 @@ static int feed_header(uint32_t length, int kind, bool whole) {
   return rc;
 }
 
-static void bad_headers_are_refused_at_once(void **state) {
-  (void)state;
+static void bad_headers_are_refused_at_once(void **) {
   for (int whole = 0; whole < 2; whole++) {
     assert_int_equal(feed_header(0, PH_FRAME_DATA, whole), PH_EMALFORMED);
     assert_int_equal(feed_header(5, 2, whole), PH_EMALFORMED);
@@ -191,8 +185,7 @@ static void bad_headers_are_refused_at_once(void **state) {
   }
 }
 
-static void a_long_message_is_refused_while_it_grows(void **state) {
-  (void)state;
+static void a_long_message_is_refused_while_it_grows(void **) {
   ph_splitter s;
   ph_splitter_init(&s, &w.t.env, 1000, 2500);
   put_frame(PH_FRAME_DATA | PH_FRAME_MORE, 0, 1000);
@@ -204,8 +197,7 @@ static void a_long_message_is_refused_while_it_grows(void **state) {
   ph_splitter_deinit(&s);
 }
 
-static void a_message_handler_can_stop(void **state) {
-  (void)state;
+static void a_message_handler_can_stop(void **) {
   for (w.stop_at = 0; w.stop_at < 20; w.stop_at++) {
     w.count = w.received = 0;
     ph_buf_reset(&w.stream);
@@ -218,8 +210,7 @@ static void a_message_handler_can_stop(void **state) {
   }
 }
 
-static void lack_of_memory_is_an_error(void **state) {
-  (void)state;
+static void lack_of_memory_is_an_error(void **) {
   fill_stream();
   int failures = 0;
   for (long n = 1;; n++) {
@@ -246,8 +237,7 @@ static void lack_of_memory_is_an_error(void **state) {
   ph_buf_deinit(&out);
 }
 
-static void frames_look_as_documented(void **state) {
-  (void)state;
+static void frames_look_as_documented(void **) {
   assert_int_equal(ph_frame_write(&w.stream, PH_FRAME_DATA | PH_FRAME_MORE, "abc", 3), 0);
   assert_int_equal(ph_frame_write(&w.stream, PH_FRAME_CONTROL, NULL, 0), 0);
   assert_int_equal(ph_buf_size(&w.stream), 13);

@@ -150,8 +150,7 @@ static void both_read(const uint8_t *p, size_t n) {
   msgpack_unpacked_destroy(&u);
 }
 
-static void both_read_what_the_writer_writes(void **state) {
-  (void)state;
+static void both_read_what_the_writer_writes(void **) {
   te t;
   te_init(&t, 1);
   ph_buf b;
@@ -168,8 +167,7 @@ static void both_read_what_the_writer_writes(void **state) {
 }
 
 /* every head byte, with enough behind it: encodings that the writer never chooses, too */
-static void both_read_every_encoding(void **state) {
-  (void)state;
+static void both_read_every_encoding(void **) {
   te t;
   te_init(&t, 2);
   for (int code = 0; code < 256; code++) {
@@ -199,8 +197,7 @@ static uint8_t *exact(const uint8_t *p, size_t n) {
   return copy;
 }
 
-static void truncated_values_are_refused(void **state) {
-  (void)state;
+static void truncated_values_are_refused(void **) {
   te t;
   te_init(&t, 3);
   ph_buf b;
@@ -228,8 +225,7 @@ static bool safe_for_them(const uint8_t *p, size_t n) {
   return true;
 }
 
-static void garbage_is_judged_like_msgpack_does(void **state) {
-  (void)state;
+static void garbage_is_judged_like_msgpack_does(void **) {
   te t;
   te_init(&t, 4);
   ph_buf b;
@@ -273,8 +269,7 @@ static bool they_accept(const uint8_t *p, size_t n) {
 
 /* bytes changed, cut out, put in and doubled, in deep and flat values: both say yes, and read the
  * same, or both say no */
-static void mutated_values_are_judged_alike(void **state) {
-  (void)state;
+static void mutated_values_are_judged_alike(void **) {
   te t;
   te_init(&t, 5);
   ph_buf b;
@@ -319,8 +314,7 @@ static void mutated_values_are_judged_alike(void **state) {
 }
 
 /* where they part: levels of tables. Theirs end at 32, ours at PH_MAX_DEPTH. */
-static void the_limits_are_known(void **state) {
-  (void)state;
+static void the_limits_are_known(void **) {
   uint8_t p[PH_MAX_DEPTH + 2];
   memset(p, 0x91, sizeof p); /* arrays of one */
   for (int levels = 1; levels <= PH_MAX_DEPTH + 1; levels++) {
@@ -331,8 +325,7 @@ static void the_limits_are_known(void **state) {
   }
 }
 
-static void float32_and_signed_encodings_are_unified(void **state) {
-  (void)state;
+static void float32_and_signed_encodings_are_unified(void **) {
   msgpack_sbuffer s;
   msgpack_packer pk;
   msgpack_sbuffer_init(&s);

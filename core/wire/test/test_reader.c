@@ -11,15 +11,13 @@
 static te t;
 static ph_buf b;
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   te_init(&t, 1);
   ph_buf_init(&b, &t.env);
   return 0;
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   ph_buf_deinit(&b);
   return atomic_load(&t.live) == 0 ? 0 : -1;
 }
@@ -30,8 +28,7 @@ static ph_reader reader(void) {
   return r;
 }
 
-static void typed_readers_read(void **state) {
-  (void)state;
+static void typed_readers_read(void **) {
   ph_w_uint(&b, UINT64_MAX);
   ph_w_uint(&b, UINT32_MAX);
   ph_w_bool(&b, true);
@@ -78,8 +75,7 @@ static void typed_readers_read(void **state) {
   assert_false(ph_r_is_nil(&r));
 }
 
-static void an_error_stays(void **state) {
-  (void)state;
+static void an_error_stays(void **) {
   ph_w_uint(&b, 1ull << 32);
   ph_w_uint(&b, 1);
   ph_reader r = reader();
@@ -92,8 +88,7 @@ static void an_error_stays(void **state) {
   assert_int_equal(r.err, PH_EMALFORMED);
 }
 
-static void wrong_types_are_refused(void **state) {
-  (void)state;
+static void wrong_types_are_refused(void **) {
   bool flag;
   const char *s;
   const uint8_t *p;
@@ -119,8 +114,7 @@ static void wrong_types_are_refused(void **state) {
   assert_int_equal(ph_r_nil(&r), PH_EMALFORMED);
 }
 
-static void counts_are_bounded_by_the_bytes_left(void **state) {
-  (void)state;
+static void counts_are_bounded_by_the_bytes_left(void **) {
   static const struct {
     uint8_t bytes[8];
     size_t n;
@@ -153,8 +147,7 @@ static void counts_are_bounded_by_the_bytes_left(void **state) {
   }
 }
 
-static void depth_is_limited(void **state) {
-  (void)state;
+static void depth_is_limited(void **) {
   for (int depth = PH_MAX_DEPTH - 1; depth <= PH_MAX_DEPTH + 1; depth++) {
     int expected = depth <= PH_MAX_DEPTH ? 0 : PH_EMALFORMED;
     ph_buf_reset(&b);
@@ -168,8 +161,7 @@ static void depth_is_limited(void **state) {
   assert_int_equal(ph_value_check(ph_buf_at(&b), ph_buf_size(&b)), PH_EMALFORMED);
 }
 
-static void a_value_is_skipped_whole(void **state) {
-  (void)state;
+static void a_value_is_skipped_whole(void **) {
   ph_w_map(&b, 2);
   ph_w_cstr(&b, "list");
   ph_w_array(&b, 3);
@@ -200,8 +192,7 @@ static void write_id(int ext, const char *name, uint64_t incarnation, uint64_t s
   ph_buf_deinit(&in);
 }
 
-static void ids_are_read_and_checked(void **state) {
-  (void)state;
+static void ids_are_read_and_checked(void **) {
   const char *name;
   size_t n;
   uint64_t incarnation, serial;
@@ -226,8 +217,7 @@ static void ids_are_read_and_checked(void **state) {
   assert_int_equal(ph_id_parse("\xa1x\x01", 3, &name, &n, &incarnation, &serial), PH_EMALFORMED);
 }
 
-static void writing_without_memory_is_noticed(void **state) {
-  (void)state;
+static void writing_without_memory_is_noticed(void **) {
   for (long n = 1;; n++) {
     ph_buf_deinit(&b);
     te_fail_in(&t, n);
@@ -275,8 +265,7 @@ static void nested(int variant) {
   ph_w_cstr(&b, variant == 5 ? "last " : "last");
 }
 
-static void equal_values_have_one_hash(void **state) {
-  (void)state;
+static void equal_values_have_one_hash(void **) {
   uint64_t first = hash_of(nested, 0);
   assert_true(hash_of(nested, 1) == first);
   for (int i = 2; i <= 5; i++) assert_true(hash_of(nested, i) != first);

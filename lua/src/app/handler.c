@@ -117,8 +117,7 @@ static int keep_args(lua_State *L, lph_proc *lp, int idx) {
 
 /* ---- Functions that a callback calls */
 
-static int returned(lua_State *L, int status, lua_KContext k) {
-  (void)status, (void)k;
+static int returned(lua_State *L, int, lua_KContext) {
   return lua_gettop(L);
 }
 

@@ -41,9 +41,8 @@ void lph_convert_in_background(void *arg, ph_hub *h, const char *id, size_t len)
 
 /* ---- For conversion.lua */
 
-static int answered(lua_State *L, int status, lua_KContext k) {
+static int answered(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
-  (void)status;
   bool has_ended = t->err == PH_EEXIT || t->err == PH_ENOPROC;
   if (!has_ended) return lph_wait_reply(L, t);
   lua_pushboolean(L, false);

@@ -222,8 +222,7 @@ static void end_at_once(void *arg, ph_hub *h) {
   lph_hub_kill(hub);
 }
 
-static void leave(void *arg, ph_hub *h) {
-  (void)arg;
+static void leave(void *, ph_hub *h) {
   lph_hub_leave(ph_hub_user(h));
 }
 

@@ -199,15 +199,14 @@ static int make_list(lua_State *L, listing *l) {
 /* ---- Processes ------------------------------------------------------------------------------- */
 
 /* t[id] = { [node] = pid } */
-static void add_instances(lua_State *L, listing *l, const ph_row *r, const lph_instances *in) {
-  (void)l, (void)r;
+static void add_instances(lua_State *L, listing *l, const ph_row *, const lph_instances *in) {
+  (void)l;
   lph_instances_push(L, in, &l->names);
   lua_rawset(L, L_TABLE);
 }
 
 /* t[id] = pid */
-static void add_pid(lua_State *L, listing *l, const ph_row *r, const lph_instances *in) {
-  (void)l, (void)r;
+static void add_pid(lua_State *L, listing *, const ph_row *, const lph_instances *in) {
   lph_push_pid(L, in->at[0].pid);
   lua_rawset(L, L_TABLE);
 }
@@ -223,8 +222,7 @@ static int list_all(lua_State *L, lph_hub *hub, adder *add, bool specs) {
 }
 
 /* Has it an instance on that node? Then `in` is that one alone. */
-static bool runs_there(const listing *l, const ph_row *r, lph_instances *in) {
-  (void)r;
+static bool runs_there(const listing *l, const ph_row *, lph_instances *in) {
   for (size_t i = 0; i < in->count; i++) {
     if (in->at[i].node != l->node) continue;
     in->at[0] = in->at[i];
@@ -266,8 +264,7 @@ static int process_list(lua_State *L) {
   return list_on(L, hub, ph_sys_node_at(lph_sys(ctx), PH_SELF), false, add_pid);
 }
 
-static bool has_tag(const listing *l, const ph_row *r, lph_instances *in) {
-  (void)in;
+static bool has_tag(const listing *l, const ph_row *r, lph_instances *) {
   return ph_row_has_tag(r, l->tag, l->tag_len);
 }
 
@@ -302,8 +299,7 @@ static void add_metadata_value(lua_State *L, listing *l, const ph_row *r, const 
   lua_rawset(L, L_TABLE);
 }
 
-static bool has_metadata(const listing *l, const ph_row *r, lph_instances *in) {
-  (void)l, (void)in;
+static bool has_metadata(const listing *, const ph_row *r, lph_instances *) {
   return ph_row_metadata(r) != NULL;
 }
 

@@ -225,8 +225,7 @@ static void op_done(void *arg, ph_op *op) {
     rows_copied(ctx, f, NULL, LPH_ABANDONED, 0);
 }
 
-static void nothing_done(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
-  (void)err, (void)m, (void)reason;
+static void nothing_done(ph_waiter *w, int, ph_msg *, ph_bytes *) {
   flight *f = PH_CONTAINER(w, flight, waiter);
   f->result = lph_result_new(f->ctx, f->kind, NULL, &f->lost, f->lost_count);
   answer(f);
@@ -521,8 +520,7 @@ static int read_spec(lua_State *L, call *c, size_t i) {
   return 0;
 }
 
-static int read_one_spec(lua_State *L, call *c, size_t i) {
-  (void)i;
+static int read_one_spec(lua_State *L, call *c, size_t) {
   lua_pushvalue(L, A_WHAT);
   return add_spec(L, c, 0);
 }

@@ -136,14 +136,12 @@ static void add_id(lua_State *L, lph_names *names, const noted *one, const uint8
   lua_pop(L, 1);
 }
 
-static void add_pid(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
-  (void)names, (void)id;
+static void add_pid(lua_State *L, lph_names *, const noted *one, const uint8_t *) {
   lph_push_pid(L, one->pid);
   lua_rawseti(L, A_INTO, (lua_Integer)lua_rawlen(L, A_INTO) + 1);
 }
 
-static void count_row(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
-  (void)id;
+static void count_row(lua_State *L, lph_names *names, const noted *one, const uint8_t *) {
   push_place(L, names, one);
   lua_pushvalue(L, -1);
   lua_rawget(L, A_INTO);
@@ -157,8 +155,7 @@ static void set_size(lua_State *L, const char *name, size_t bytes) {
   lua_setfield(L, -2, name);
 }
 
-static void add_memory(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
-  (void)names;
+static void add_memory(lua_State *L, lph_names *, const noted *one, const uint8_t *id) {
   lua_createtable(L, 0, 6);
   lua_pushlstring(L, (const char *)id, one->id_len);
   lua_setfield(L, -2, "id");
@@ -173,8 +170,7 @@ static void add_memory(lua_State *L, lph_names *names, const noted *one, const u
   lua_rawseti(L, A_INTO, (lua_Integer)lua_rawlen(L, A_INTO) + 1);
 }
 
-static void add_stored(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
-  (void)names;
+static void add_stored(lua_State *L, lph_names *, const noted *one, const uint8_t *id) {
   lua_createtable(L, 0, 4);
   lua_pushlstring(L, (const char *)id, one->id_len);
   lua_setfield(L, -2, "id");

@@ -40,10 +40,9 @@ static int failure(lua_KContext k) { /* of a wait; 0: none */
   return k ? ((lph_task *)k)->err : 0;
 }
 
-static int push_saved(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *state) {
+static int push_saved(lua_State *L, lph_task *t, ph_child *, const ph_bytes *state) {
   lph_ctx *ctx = t->ctx;
   ph_reader r;
-  (void)c;
   lph_wait_drop(t);
   if (!state) {
     lua_pushnil(L);
@@ -58,8 +57,7 @@ static int push_saved(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *st
   return 1;
 }
 
-static int saved_again(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int saved_again(lua_State *L, int, lua_KContext k) {
   return failure(k) ? refuse(L, "saved", failure(k))
                     : when_known(L, "saved", saved_again, push_saved);
 }
@@ -68,8 +66,7 @@ static int saved(lua_State *L) {
   return saved_again(L, LUA_OK, 0);
 }
 
-static int is_saved(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int is_saved(lua_State *L, int, lua_KContext k) {
   if (failure(k)) return lph_error(L, failure(k), NULL);
   lua_pushboolean(L, true);
   return 1;
@@ -106,8 +103,7 @@ static int save_value(lua_State *L, lph_task *t, ph_child *c, const ph_bytes *st
   return err == PH_ENOMEM ? lph_error(L, err, NULL) : lph_error(L, err, "process.save: %s", path);
 }
 
-static int save_again(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int save_again(lua_State *L, int, lua_KContext k) {
   return failure(k) ? refuse(L, "save", failure(k)) : when_known(L, "save", save_again, save_value);
 }
 

@@ -71,20 +71,18 @@ static int await(lua_State *L, const request *q, int err, lua_KFunction done, lu
   return err == PH_ERUINED ? lph_ruined_error(L, q->id) : lph_error(L, err, NULL);
 }
 
-static int was_read(lua_State *L, int status, lua_KContext k) {
+static int was_read(lua_State *L, int, lua_KContext k) {
   const ph_msg *m = ((const lph_task *)k)->msg;
-  (void)status;
   if (failure(k) || !m->len) return lph_error(L, failure(k) ? failure(k) : PH_ENOTFOUND, NULL);
   lua_pushlstring(L, (const char *)m->data, m->len);
   return 1;
 }
 
-static int read_again(lua_State *L, int status, lua_KContext k) {
+static int read_again(lua_State *L, int, lua_KContext k) {
   static const char *const extents[] = {
       [PH_BARE] = "bare", [PH_WITH_TIMERS] = "timers", [PH_WITH_ROWS] = "rows", NULL};
   ph_extent extent = (ph_extent)luaL_checkoption(L, A_EXTENT, "timers", extents);
   request q;
-  (void)status;
   int err = failure(k) ? failure(k) : begin(L, &q);
   if (err) return lph_error(L, err, NULL);
   err = ph_hub_read_state(q.hub, q.id, q.len, q.waiter, extent);
@@ -98,16 +96,14 @@ static int state_read(lua_State *L) {
   return read_again(L, LUA_OK, 0);
 }
 
-static int was_kept(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int was_kept(lua_State *L, int, lua_KContext k) {
   if (failure(k)) return lph_error(L, failure(k), NULL);
   lua_pushboolean(L, false);
   return 1;
 }
 
-static int was_replaced(lua_State *L, int status, lua_KContext k) {
+static int was_replaced(lua_State *L, int, lua_KContext k) {
   int err = ((const lph_task *)k)->err;
-  (void)status;
   if (err) return lph_error(L, err, "%s; the state may have been replaced", ph_err_text(err));
   lua_pushboolean(L, true);
   return 1;
@@ -135,11 +131,10 @@ static bool would_reset(const request *q, lph_versioned state) {
 }
 
 /* Lua does not run between the comparison and the write, so no save can come between them. */
-static int replace_again(lua_State *L, int status, lua_KContext k) {
+static int replace_again(lua_State *L, int, lua_KContext k) {
   lph_ctx *ctx = lph_get(L);
   request q;
   ph_bytes *saved;
-  (void)status;
   int err = failure(k) ? failure(k) : begin(L, &q);
   if (err) return lph_error(L, err, NULL);
   err = ph_hub_peek_state(q.hub, q.id, q.len, q.waiter, &saved);

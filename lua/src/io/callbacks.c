@@ -432,9 +432,7 @@ static int data_noter(lua_State *L) {
 /* upvalues of a writer */
 enum { LUVS = 1, GENERAL, CLASSES, STIR, QUEUE_SIZE, CONTEXT };
 
-static int written(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int written(lua_State *L, int, lua_KContext) {
   return lua_gettop(L);
 }
 
@@ -493,16 +491,13 @@ static int writer(lua_State *L) {
   return 1;
 }
 
-static void do_nothing(int signo) {
-  (void)signo;
-}
+static void do_nothing(int) {}
 
 /* outlive_pipes(): from now on libuv's write to a connection that the other side has closed fails
  * and does not end the program. What the program has set for SIGPIPE itself stays. Other programs
  * that it starts do not inherit a handler, as they would SIG_IGN. */
-static int outlive_pipes(lua_State *L) {
+static int outlive_pipes(lua_State *) {
   struct sigaction action;
-  (void)L;
   if (sigaction(SIGPIPE, NULL, &action) < 0 || action.sa_handler != SIG_DFL) return 0;
   action = (struct sigaction){.sa_handler = do_nothing, .sa_flags = SA_RESTART};
   sigaction(SIGPIPE, &action, NULL);

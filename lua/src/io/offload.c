@@ -190,9 +190,8 @@ typedef struct library {
   char path[PATH_MAX];
 } library;
 
-static int find_library(struct dl_phdr_info *info, size_t size, void *arg) {
+static int find_library(struct dl_phdr_info *info, size_t, void *arg) {
   library *l = arg;
-  (void)size;
   if (l->skip-- > 0) return 0;
   snprintf(l->path, sizeof l->path, "%s", info->dlpi_name);
   return 1;
@@ -354,11 +353,10 @@ static void drop_job(lph_task *t) {
 /* ---- offload -----------------------------------------------------------------------------------
  */
 
-static int finished(lua_State *L, int status, lua_KContext k) {
+static int finished(lua_State *L, int, lua_KContext k) {
   const lph_task *t = (const lph_task *)k;
   const lph_job *j = t->job;
   ph_reader r;
-  (void)status;
   if (j->err == PH_ENOMEM) return lph_error(L, PH_ENOMEM, NULL);
   if (j->err) return lph_error(L, j->err, "%s", j->why);
   ph_reader_init(&r, ph_buf_at(&j->data), ph_buf_size(&j->data));

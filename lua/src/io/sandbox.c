@@ -3,9 +3,7 @@
 
 static const char refusal_key = 0;
 
-static int after_refusal(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int after_refusal(lua_State *L, int, lua_KContext) {
   return luaL_error(L, "effects are forbidden");
 }
 

@@ -119,9 +119,7 @@ static uint64_t may_wait(lua_State *L, const lph_ctx *ctx) {
 
 /* The main chunk cannot yield: there, and only there, lph_wait returns, and the caller's loop goes
  * on. */
-static int woken(lua_State *L, int status, lua_KContext k) {
-  (void)L;
-  (void)status;
+static int woken(lua_State *, int, lua_KContext k) {
   return ((const lph_task *)k)->err;
 }
 
@@ -414,14 +412,11 @@ static int receive(lua_State *L, int err, bool has_paused) {
   }
 }
 
-static int receive_woken(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int receive_woken(lua_State *L, int, lua_KContext k) {
   return receive(L, ((const lph_task *)k)->err, true);
 }
 
-static int receive_again(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int receive_again(lua_State *L, int, lua_KContext) {
   return receive(L, 0, true);
 }
 
@@ -529,14 +524,11 @@ static int send_rest(lua_State *L, int err) {
   return sent(L, NULL, own->last);
 }
 
-static int send_woken(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int send_woken(lua_State *L, int, lua_KContext k) {
   return send_rest(L, ((const lph_task *)k)->err);
 }
 
-static int send_again(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int send_again(lua_State *L, int, lua_KContext) {
   return send_rest(L, 0);
 }
 

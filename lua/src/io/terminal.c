@@ -18,9 +18,8 @@
 
 static int interrupts = -1;
 
-static void on_interrupt(int signum) {
+static void on_interrupt(int) {
   int saved = errno;
-  (void)signum;
   (void)eventfd_write(interrupts, 1);
   errno = saved;
 }
@@ -63,8 +62,7 @@ static void stop_editing(void) {
   editor.state = RESTING;
 }
 
-static char *get_prompt(EditLine *line) {
-  (void)line;
+static char *get_prompt(EditLine *) {
   return editor.prompt;
 }
 
@@ -121,8 +119,7 @@ static int edit_key(lua_State *L) {
 }
 
 /* edit_end(): restores the terminal. The next edit_begin starts with an empty line. */
-static int edit_end(lua_State *L) {
-  (void)L;
+static int edit_end(lua_State *) {
   stop_editing();
   return 0;
 }

@@ -240,10 +240,9 @@ static int timed_out(lua_State *L, int fd, uint32_t asked) {
 }
 
 /* stack: what was given, descriptor */
-static int waited(lua_State *L, int status, lua_KContext k) {
+static int waited(lua_State *L, int, lua_KContext k) {
   const lph_task *t = (const lph_task *)k;
   int fd = (int)lua_tointeger(L, 2);
-  (void)status;
   if (t->err == PH_ETIMEOUT) return timed_out(L, fd, asked_by(t));
   if (t->err == PH_EINVAL) return lph_error(L, t->err, "wait_fd: %d was closed meanwhile", fd);
   return t->err ? lph_error(L, t->err, NULL) : results(L, asked_by(t));

@@ -60,8 +60,7 @@ static int give_to_owner_of(lua_State *L) {
 }
 
 /* read_from_terminal() replaces the exhausted standard input with the terminal, if there is one */
-static int read_from_terminal(lua_State *L) {
-  (void)L;
+static int read_from_terminal(lua_State *) {
   int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC);
   if (fd <= STDIN_FILENO) return 0;
   if (dup2(fd, STDIN_FILENO) >= 0) clearerr(stdin);

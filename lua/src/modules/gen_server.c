@@ -71,8 +71,7 @@ static int refused(lua_State *L, lph_ctx *ctx, ph_bytes *reason) {
   return 2;
 }
 
-static int started(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int started(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   if (t->err < 0) return lph_error(L, t->err, NULL);
   if (!t->msg) {
@@ -193,8 +192,7 @@ static int no_process(lua_State *L) {
   return lph_error(L, PH_ENOPROC, "%s: %s", ph_err_text(PH_ENOPROC), dest);
 }
 
-static int answered(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int answered(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   return t->err == PH_ENOPROC && !t->reason ? no_process(L) : lph_wait_reply(L, t);
 }
@@ -205,8 +203,7 @@ static bool is_remote(lua_State *L, lph_ctx *ctx) {
   return to.remote;
 }
 
-static int call_xon(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int call_xon(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   if (t->err == PH_ETIMEOUT && is_remote(L, t->ctx)) return lph_error(L, PH_EBUSY, NULL);
   if (t->err < 0) return lph_error(L, t->err, NULL);
@@ -262,17 +259,15 @@ static int call(lua_State *L, lph_ctx *ctx, uint64_t since, uint64_t due) {
   return call_to(L, ctx, &to, since, due);
 }
 
-static int call_committed(lua_State *L, int status, lua_KContext k) {
+static int call_committed(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
-  (void)status;
   if (t->err) return lph_error(L, t->err, NULL);
   return call(L, t->ctx, ph_now(t->ctx->env), (uint64_t)(uintptr_t)t->user);
 }
 
-static int call_now(lua_State *L, int status, lua_KContext k) {
+static int call_now(lua_State *L, int, lua_KContext) {
   lph_ctx *ctx = lph_get(L);
   uint64_t now = ph_now(ctx->env), due = ph_after(now, lph_check_ms(L, 3, CALL_TIMEOUT));
-  (void)status, (void)k;
   return lph_must_hold(ctx) ? lph_await_commit(L, ctx, due, call_committed)
                             : call(L, ctx, now, due);
 }
@@ -337,8 +332,7 @@ static int server_reply(lua_State *L) {
  * --------------------------------------------------------------------------------------------------
  */
 
-static int stop_now(lua_State *L, int status, lua_KContext k) {
-  (void)status, (void)k;
+static int stop_now(lua_State *L, int, lua_KContext) {
   return lph_stop(L, lph_get(L));
 }
 

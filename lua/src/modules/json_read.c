@@ -80,10 +80,7 @@ static void *grow(void *self, void *block, size_t size) {
   return grown;
 }
 
-static void forget(void *self, void *block) {
-  (void)self;
-  (void)block;
-}
+static void forget(void *, void *) {}
 
 /* ---- Tables */
 

@@ -118,8 +118,7 @@ static void child_start(void *arg, ph_sup *sup, ph_sup_child *c, uint64_t token)
     st->task = task;
 }
 
-static void child_abandon(void *arg, ph_sup_child *c) {
-  (void)arg;
+static void child_abandon(void *, ph_sup_child *c) {
   sup_child *sc = c->user;
   starting *st = sc->starting;
   if (!st) return; /* the scheduler has dropped it: the state is being closed */
@@ -361,8 +360,7 @@ static int push_answer(lua_State *L, lph_ctx *ctx, const ph_msg *m, bool gives_p
   return 2;
 }
 
-static int answered(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int answered(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   ph_msg *m;
   ph_sup_op op = (ph_sup_op)(uintptr_t)*lph_wait_user(t);

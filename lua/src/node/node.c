@@ -202,10 +202,8 @@ static int local_nodes(lua_State *L) {
 
 /* ---- connect ---- */
 
-static void on_connected(void *p, uint64_t request, int err, const char *name, size_t len) {
+static void on_connected(void *p, uint64_t request, int err, const char *, size_t) {
   lph_ctx *ctx = p;
-  (void)name;
-  (void)len;
   for (size_t i = 0; i < ctx->nconnects; i++) {
     if (ctx->connects[i].request != request) continue;
     ph_waiter *w = ph_waiter_find(ctx->sys, ctx->connects[i].ref);
@@ -231,8 +229,7 @@ static const char *why(int err, const char *target) {
   return strchr(target, '@') ? "no such node on this host" : "no such host";
 }
 
-static int connected(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int connected(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   const char *target = lua_tostring(L, 1);
   if (t->err < 0) return lph_error(L, t->err, "%s: %s", target, why(t->err, target));
@@ -306,11 +303,10 @@ static void on_node(void *p, bool up, bool left, const char *name, size_t n) {
   (void)lph_protected(ctx, call_event, &e); /* a failure is logged */
 }
 
-static void on_replaced(void *p, uint64_t incarnation) {
+static void on_replaced(void *p, uint64_t) {
   lph_ctx *ctx = p;
   const ph_nodeent *self = ph_sys_node_at(ctx->sys, PH_SELF);
   event e = {"replaced", self->name, self->name_len, false};
-  (void)incarnation;
   if (ctx->closing) return;
   (void)lph_protected(ctx, call_event, &e);
 }
@@ -354,9 +350,7 @@ static int node_left(lua_State *L) {
   return 1;
 }
 
-static int ended(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int ended(lua_State *L, int, lua_KContext) {
   lua_pushboolean(L, 1);
   return 1;
 }

@@ -273,9 +273,8 @@ static int leave(lua_State *L, lph_ctx *ctx, lua_State *co) {
 
 static int resume_over(lua_State *L, lph_ctx *ctx, resumed r);
 
-static int resume_again(lua_State *L, int status, lua_KContext k) {
+static int resume_again(lua_State *L, int, lua_KContext k) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
-  (void)status;
   lua_settop(L, 1); /* without lph_yield_waiting's mark */
   return resume_over(L, ctx, resume_stopped(L, ctx, lua_tothread(L, 1), (lph_manner)k));
 }
@@ -343,10 +342,9 @@ static int raise_of(lua_State *L, lph_ctx *ctx, lua_State *co) {
 
 static int wrapped_over(lua_State *L, lph_ctx *ctx, lua_State *co, resumed r);
 
-static int wrapped_again(lua_State *L, int status, lua_KContext k) {
+static int wrapped_again(lua_State *L, int, lua_KContext k) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
   lua_State *co = lua_tothread(L, lua_upvalueindex(COROUTINE));
-  (void)status;
   lua_settop(L, 0); /* without lph_yield_waiting's mark */
   return wrapped_over(L, ctx, co, resume_stopped(L, ctx, co, (lph_manner)k));
 }

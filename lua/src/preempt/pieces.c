@@ -22,8 +22,7 @@ void lph_push_pause(lua_State *L) {
   lua_rawsetp(L, LUA_REGISTRYINDEX, &pause_key);
 }
 
-static int go_on(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int go_on(lua_State *L, int, lua_KContext k) {
   return lph_in_pieces(L, (lph_pieces *)k);
 }
 

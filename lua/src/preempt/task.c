@@ -248,8 +248,7 @@ bool lph_exiting(lph_ctx *ctx) {
   return p && p->killed && t->proc != &ctx->main_proc && ph_proc_find(ctx->sys, p->pid);
 }
 
-static int raise_exit(lua_State *L, int status, lua_KContext k) {
-  (void)status, (void)k;
+static int raise_exit(lua_State *L, int, lua_KContext) {
   return lph_raise(L, PH_EEXIT, "the process has to end");
 }
 

@@ -46,9 +46,7 @@ static int leave(lua_State *L) {
   return 0;
 }
 
-static int returned(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int returned(lua_State *L, int, lua_KContext) {
   return lua_gettop(L) - 1;
 }
 

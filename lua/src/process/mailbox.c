@@ -44,8 +44,7 @@ typedef struct sender {
 
 static int try_send(lph_ctx *ctx, lua_State *L, const lph_dest *to, ph_class cls, uint64_t due);
 
-static int sent_xon(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int sent_xon(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   sender *s = lua_touserdata(L, 4);
   if (t->err == PH_ETIMEOUT) return lph_error(L, PH_EBUSY, NULL);
@@ -115,13 +114,11 @@ static int send_now(lua_State *L, ph_class cls) {
                   to.remote ? lph_due(ctx, lph_check_ms(L, 3, SEND_TIMEOUT)) : PH_NEVER);
 }
 
-static int info_now(lua_State *L, int status, lua_KContext k) {
-  (void)status, (void)k;
+static int info_now(lua_State *L, int, lua_KContext) {
   return send_now(L, PH_C_INFO);
 }
 
-static int cast_now(lua_State *L, int status, lua_KContext k) {
-  (void)status, (void)k;
+static int cast_now(lua_State *L, int, lua_KContext) {
   return send_now(L, PH_C_CAST);
 }
 
@@ -152,8 +149,7 @@ static int process_send(lua_State *L) {
 static int receive(lua_State *L, lph_task *t);
 
 /* stack: match or nil, timeout */
-static int receive_goes_on(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int receive_goes_on(lua_State *L, int, lua_KContext k) {
   return receive(L, (lph_task *)k);
 }
 
@@ -413,9 +409,8 @@ static void pass_on(lua_State *L, lph_proc *lp) {
 
 static int listen(lua_State *L, lph_ctx *ctx, bool last);
 
-static int mail_came(lua_State *L, int status, lua_KContext k) {
+static int mail_came(lua_State *L, int, lua_KContext k) {
   const lph_task *t = (const lph_task *)k;
-  (void)status;
   return listen(L, t->ctx, t->err != 0);
 }
 

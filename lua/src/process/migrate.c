@@ -46,8 +46,7 @@ static void check_serialisable(lua_State *L, const lph_task *t, int idx) {
     refuse(L, t, lua_pushfstring(L, "the result of migrate_state cannot be saved: %s", path));
 }
 
-static int altered(lua_State *L, int status, lua_KContext k) {
-  (void)L, (void)status, (void)k;
+static int altered(lua_State *, int, lua_KContext) {
   return 1;
 }
 

@@ -113,8 +113,7 @@ bool lph_take_state_request(lph_ctx *ctx, lua_State *L) {
   return true;
 }
 
-static int answered(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int answered(lua_State *L, int, lua_KContext k) {
   return lph_wait_reply(L, (lph_task *)k);
 }
 

@@ -7,21 +7,17 @@
 /* ---- Without the application layer. No child has `exactly_once` then, but another node may send a
  * call with a key. */
 
-static int ignore_message(lua_State *L, lph_task *t, int module, int state, int value) {
-  (void)module, (void)value;
+static int ignore_message(lua_State *L, lph_task *t, int, int state, int) {
   ph_logf(t->ctx->env, PH_LOG_WARN, "a message is ignored: %s", LPH_NO_APP);
   lua_settop(L, state);
   return -1;
 }
 
-static int refuse_call(lua_State *L, const char *name, lua_CFunction f) {
-  (void)name, (void)f;
+static int refuse_call(lua_State *L, const char *, lua_CFunction) {
   return luaL_error(L, "%s", LPH_NO_APP);
 }
 
-static void leave_timeout(lua_State *L, const ph_hub *h, int child) {
-  (void)L, (void)h, (void)child;
-}
+static void leave_timeout(lua_State *, const ph_hub *, int) {}
 
 static const lph_once_handler absent = {
     .push_dispatch = ignore_message, .intercept = refuse_call, .explain_timeout = leave_timeout};

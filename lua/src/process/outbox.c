@@ -166,10 +166,9 @@ int lph_await_commit(lua_State *L, lph_ctx *ctx, uint64_t due, lua_KFunction k) 
 }
 
 /* stack: the arguments, the function */
-static int call_committed(lua_State *L, int status, lua_KContext k) {
+static int call_committed(lua_State *L, int, lua_KContext k) {
   const lph_task *t = (lph_task *)k;
   lua_CFunction f = lua_tocfunction(L, -1);
-  (void)status;
   lua_pop(L, 1);
   return t->err ? lph_error(L, t->err, NULL) : f(L);
 }

@@ -348,10 +348,7 @@ static int process_whereis(lua_State *L) {
  * ----------------------------------------------------------------------------------------------------------
  */
 
-static int slept(lua_State *L, int status, lua_KContext k) {
-  (void)L;
-  (void)status;
-  (void)k;
+static int slept(lua_State *, int, lua_KContext) {
   return 0;
 }
 
@@ -365,8 +362,7 @@ static int wait_until(lua_State *L, lph_ctx *ctx, uint64_t due, lua_KFunction th
   return lph_wait(L, t, then);
 }
 
-static int give_way_again(lua_State *L, int status, lua_KContext then) {
-  (void)status;
+static int give_way_again(lua_State *L, int, lua_KContext then) {
   return lph_give_way(L, lph_of(L), (lua_KFunction)then);
 }
 
@@ -387,9 +383,7 @@ static int not_here(lua_State *L) {
   return lph_error(L, PH_ENOTSUP, "a process of another node: monitor it instead");
 }
 
-static int dead(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int dead(lua_State *L, int, lua_KContext) {
   lua_pushboolean(L, 0);
   return 1;
 }

@@ -6,8 +6,7 @@
  * errors name the caller's line. math.random then finds its generator in the upvalue SHARED. */
 enum { SHARED = 1, FORMER, HOOKS, NAME, CONTEXT, SHARES_FRAME };
 
-static int returned(lua_State *L, int status, lua_KContext k) {
-  (void)status, (void)k;
+static int returned(lua_State *L, int, lua_KContext) {
   return lua_gettop(L);
 }
 

@@ -13,8 +13,7 @@ static const char os_exit_key = 0, leave_key = 0, trace_key = 0, ending_key = 0,
 /* ---- The main chunk's process -------------------------------------------------------------------
  */
 
-static ph_run main_run(ph_sys *s, ph_proc *p) {
-  (void)s;
+static ph_run main_run(ph_sys *, ph_proc *p) {
   lph_proc *lp = p->data;
   if (lp->listens) lph_tell_listeners(lp);
   if (lp->task->state == LPH_RECEIVING) lph_main_woken(lph_proc_ctx(lp));
@@ -23,8 +22,7 @@ static ph_run main_run(ph_sys *s, ph_proc *p) {
 
 /* An exit signal has ended it. The main chunk itself cannot be stopped from outside: its next wait
  * raises. */
-static void main_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s;
+static void main_ended(ph_sys *, ph_proc *p, ph_bytes *reason) {
   lph_proc *lp = p->data;
   lph_ctx *ctx = lph_proc_ctx(lp);
   lph_proc_release(lp);
@@ -105,16 +103,14 @@ static void prepare_exit(void *ctx) {
   exiting = ctx;
 }
 
-static void exit_hook(lua_State *L, lua_Debug *ar) {
+static void exit_hook(lua_State *L, lua_Debug *) {
   lph_ctx *ctx = lph_of(L);
-  (void)ar;
   lua_sethook(L, NULL, 0, 0);
   if (is_signal_ignored(ctx)) lph_os_exit(ctx, L, 128 + ctx->signal);
 }
 
-static void exit_soon(int signum) {
+static void exit_soon(int) {
   const lph_ctx *ctx = exiting;
-  (void)signum;
   lua_sethook(ctx->main, exit_hook, LUA_MASKCOUNT, 1);
 }
 
@@ -353,8 +349,7 @@ void lph_run_over(lph_proc *lp, lua_State *co, int n, ph_bytes *reason) {
   if (!co) ctx->run_proc = NULL;
 }
 
-static bool run_is_over(lph_ctx *ctx, void *arg) {
-  (void)arg;
+static bool run_is_over(lph_ctx *ctx, void *) {
   return ctx->run_over || ctx->halted;
 }
 

@@ -116,8 +116,7 @@ bool lph_unseen(lph_proc *lp) {
   return ph_unread(lp->p, lph_scanned(lp, lp->task)) != NULL;
 }
 
-static ph_run plain_run(ph_sys *s, ph_proc *p) {
-  (void)s;
+static ph_run plain_run(ph_sys *, ph_proc *p) {
   lph_proc *lp = p->data;
   lph_task *t = lp->task;
   lp->held = false;
@@ -135,8 +134,7 @@ static ph_run plain_run(ph_sys *s, ph_proc *p) {
   return plain_done(lp, o);
 }
 
-static void plain_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s;
+static void plain_ended(ph_sys *, ph_proc *p, ph_bytes *reason) {
   lph_proc *lp = p->data;
   if (lp == lph_proc_ctx(lp)->run_proc) lph_run_over(lp, NULL, 0, reason);
   if (lp == lph_proc_ctx(lp)->leaver) {

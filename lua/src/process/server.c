@@ -304,9 +304,8 @@ static int no_callback(lua_State *L) {
                     lua_tostring(L, lua_upvalueindex(1)), place);
 }
 
-static int end_process(lua_State *L, int status, lua_KContext k) {
+static int end_process(lua_State *, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
-  (void)L, (void)status;
   ph_bytes_unref(t->ctx->env, t->proc->exit_reason);
   t->proc->exit_reason = t->stop;
   t->stop = NULL;
@@ -563,9 +562,8 @@ static bool turn_is_over(const lph_task *t, unsigned count) {
   return ph_now(t->ctx->env) >= t->until;
 }
 
-static int serve_committed(lua_State *L, int status, lua_KContext k) {
+static int serve_committed(lua_State *L, int, lua_KContext k) {
   lph_task *t = (lph_task *)k;
-  (void)status;
   if (t->err == PH_ENOMEM) return luaL_error(L, "not enough memory");
   return serve(L, t);
 }
@@ -883,8 +881,7 @@ static ph_run resume(lph_proc *lp) {
   return ph_unread(lp->p, NULL) ? PH_RUN_AGAIN : PH_RUN_WAIT;
 }
 
-static ph_run server_run(ph_sys *s, ph_proc *p) {
-  (void)s;
+static ph_run server_run(ph_sys *, ph_proc *p) {
   lph_proc *lp = p->data;
   lph_task *t = lp->task;
   lp->held = false;
@@ -905,8 +902,7 @@ static ph_run server_run(ph_sys *s, ph_proc *p) {
   return begin(lp, serve_body) ? resume(lp) : PH_RUN_AGAIN;
 }
 
-static void server_ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s;
+static void server_ended(ph_sys *, ph_proc *p, ph_bytes *reason) {
   lph_proc *lp = p->data;
   /* the starter hears of a failed start by its result, not by its link */
   if (lp->linked) ph_unlink(p, lp->parent);

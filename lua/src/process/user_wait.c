@@ -176,8 +176,7 @@ static int continue_for_caller(lua_State *L, lph_task *t) {
   return n;
 }
 
-static int joined(lua_State *L, int status, lua_KContext k) {
-  (void)k;
+static int joined(lua_State *L, int status, lua_KContext) {
   return resumed(L, status, lua_gettop(L));
 }
 
@@ -205,8 +204,7 @@ static int answer_poll(lua_State *L, lph_task *t) {
   return tell_waiting(L, t);
 }
 
-static int resumed(lua_State *L, int status, lua_KContext ticket) {
-  (void)status;
+static int resumed(lua_State *L, int, lua_KContext ticket) {
   lua_settop(L, (int)ticket); /* without the mark, and what it was resumed with */
   const lph_ctx *ctx = lph_of(L);
   lph_task *t = ctx->closing ? NULL : lph_ticket_task(L, -1);

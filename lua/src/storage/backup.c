@@ -217,15 +217,11 @@ static int missing_founders(lua_State *L) {
 
 /* ---- Hubs without turns */
 
-static int read_nothing(ph_store *store, ph_key *value) {
-  (void)store;
-  (void)value;
+static int read_nothing(ph_store *, ph_key *) {
   return 0;
 }
 
-static void close_nothing(ph_store *store) {
-  (void)store;
-}
+static void close_nothing(ph_store *) {}
 
 static int load_batch(lph_ctx *ctx, lph_batches *from, ph_key entries, ph_store *store,
                       ph_hub **out) {

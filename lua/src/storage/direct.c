@@ -18,9 +18,8 @@ typedef struct reading {
   char id[];
 } reading;
 
-static int take_row(ph_hub *h, ph_query *q, const ph_db_row *row) {
+static int take_row(ph_hub *, ph_query *q, const ph_db_row *row) {
   reading *x = PH_CONTAINER(q, reading, query);
-  (void)h;
   ph_db_w_row(&x->rows, row);
   x->count++;
   return x->rows.oom ? PH_ENOMEM : 0;

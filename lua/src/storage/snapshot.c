@@ -288,9 +288,7 @@ static int snapshot_copy(lua_State *L) {
 
 /* ---- Checking */
 
-static bool needs_all_records(ph_hub *h, ph_key id) {
-  (void)h;
-  (void)id;
+static bool needs_all_records(ph_hub *, ph_key) {
   return true;
 }
 

@@ -65,8 +65,7 @@ static void on_tell(ph_timer *t) {
   tell(PH_CONTAINER(t, state, tell));
 }
 
-static bool same_hash(const void *item, const void *key) {
-  (void)item, (void)key;
+static bool same_hash(const void *, const void *) {
   return true;
 }
 
@@ -156,9 +155,8 @@ static int begin(void *self, ph_hub *h) {
   return lph_own_begin(self, h);
 }
 
-static void end(void *self, ph_hub *h) {
+static void end(void *self, ph_hub *) {
   state *s = self;
-  (void)h;
   ph_timer_stop(&lph_sys(lph_own_of(s)->hub->ctx)->timers, &s->tell);
   tell(s);
 }

@@ -29,9 +29,8 @@ static int hand(lua_State *L) {
   return 0;
 }
 
-static int depart(void *self, ph_hub *h, const ph_row *r, const ph_nodeent *to) {
+static int depart(void *self, ph_hub *, const ph_row *r, const ph_nodeent *to) {
   departure d = {lph_own_of(self), r, to};
-  (void)h;
   return lph_protected(d.own->hub->ctx, hand, &d);
 }
 

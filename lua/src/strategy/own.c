@@ -102,9 +102,8 @@ static int set_options(lua_State *L) {
   return 0;
 }
 
-int lph_own_begin(void *state, ph_hub *h) {
+int lph_own_begin(void *state, ph_hub *) {
   change c = {lph_own_of(state), ((const ph_raw *)state)->options};
-  (void)h;
   return lph_protected(c.own->hub->ctx, set_options, &c);
 }
 

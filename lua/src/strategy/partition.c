@@ -24,19 +24,17 @@ static void take_word(lua_State *L, void *arg) {
   ((question *)arg)->yes = lua_toboolean(L, top);
 }
 
-static bool toggle(void *self, ph_hub *h, const char *node, bool lost) {
+static bool toggle(void *self, ph_hub *, const char *node, bool lost) {
   question q = {node, false};
   lph_method m = {.own = lph_own_of(self),
                   .name = lost ? "toggle_lock" : "toggle_unlock",
                   .give = give_node,
                   .take = take_word,
                   .arg = &q};
-  (void)h;
   return lph_own_ask(&m) && q.yes;
 }
 
-void lph_own_partition(lua_State *L, lph_own *o) {
-  (void)L;
+void lph_own_partition(lua_State *, lph_own *o) {
   o->is.begin = begin;
   o->table.partition_tolerance.toggle = toggle;
 }

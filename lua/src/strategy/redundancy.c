@@ -67,15 +67,13 @@ static void take_master(lua_State *L, void *arg) {
   if (q->chosen == q->n) lph_own_wrong(L, top, "one of the nodes that it was given");
 }
 
-static size_t master(void *self, ph_hub *h, const ph_row *r, size_t n,
-                     const ph_nodeent *const *at) {
+static size_t master(void *self, ph_hub *, const ph_row *r, size_t n, const ph_nodeent *const *at) {
   question q = {r, n, n, at};
   lph_method m = {.own = lph_own_of(self),
                   .name = "master_node",
                   .give = give_instances,
                   .take = take_master,
                   .arg = &q};
-  (void)h;
   return lph_own_ask(&m) ? q.chosen : n;
 }
 
@@ -104,8 +102,7 @@ static int begin(void *self, ph_hub *h) {
   return err ? err : lph_protected(lph_own_of(s)->hub->ctx, read_told, s);
 }
 
-void lph_own_redundancy(lua_State *L, lph_own *o) {
-  (void)L;
+void lph_own_redundancy(lua_State *, lph_own *o) {
   o->is.size = sizeof(state);
   o->is.begin = begin;
   o->table.redundancy.copies = copies;

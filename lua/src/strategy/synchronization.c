@@ -75,9 +75,8 @@ static int hear(lua_State *L) {
   return 0;
 }
 
-static int receive(void *self, ph_hub *h, const ph_nodeent *from, ph_reader *r) {
+static int receive(void *self, ph_hub *, const ph_nodeent *from, ph_reader *r) {
   message m = {lph_own_of(self), from, r, 0};
-  (void)h;
   int err = lph_protected(m.own->hub->ctx, hear, &m);
   return m.err ? m.err : err == PH_ENOMEM ? err : 0;
 }

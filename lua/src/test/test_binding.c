@@ -62,8 +62,7 @@ __attribute__((visibility("default"))) int __lsan_is_turned_off(void) {
   return forked;
 }
 
-static void calls_raise_in_a_forked_child(void **state) {
-  (void)state;
+static void calls_raise_in_a_forked_child(void **) {
   memory m = {0};
   lua_State *L = open_state(&m);
   if (luaL_dostring(L, "assert(phub.node.start { name = 'fork-test@127.0.0.1' })"))
@@ -95,8 +94,7 @@ static int open_core(lua_State *L) {
   return 0;
 }
 
-static void opening_may_run_out_of_memory(void **state) {
-  (void)state;
+static void opening_may_run_out_of_memory(void **) {
   memory m = {0};
   for (long n = 2;; n++) {
     lua_State *L = lph_newstate(allocate, &m, 1);
@@ -189,8 +187,7 @@ static const char *const hub_work[][2] = {
      "assert(not phub.is_alive 'h', 'nobody supervises the hub')"},
 };
 
-static void no_hub_is_left_alone(void **state) {
-  (void)state;
+static void no_hub_is_left_alone(void **) {
   for (size_t i = 0; i < sizeof hub_work / sizeof *hub_work; i++) {
     memory m = {0};
     lua_State *L = open_state(&m);
@@ -213,8 +210,7 @@ static void no_hub_is_left_alone(void **state) {
   }
 }
 
-static void memory_may_run_out_at_any_point(void **state) {
-  (void)state;
+static void memory_may_run_out_at_any_point(void **) {
   for (size_t i = 0; i < sizeof work / sizeof *work; i++) {
     memory m = {0};
     lua_State *L = open_state(&m);
@@ -248,8 +244,7 @@ static int run_out(lua_State *L) {
   return 0;
 }
 
-static void a_loop_is_told_again_when_memory_ran_out(void **state) {
-  (void)state;
+static void a_loop_is_told_again_when_memory_ran_out(void **) {
   memory m = {0};
   lua_State *L = open_state(&m);
   lua_pushlightuserdata(L, &m);
@@ -286,8 +281,7 @@ static int no_memory(lua_State *L) {
 
 /* 16 futures are the first that there is room for, and a finalizer makes the 16th within a call
  * that makes one, too. None can be resolved at first. */
-static void futures_that_finalizers_make_have_room(void **state) {
-  (void)state;
+static void futures_that_finalizers_make_have_room(void **) {
   memory m = {0};
   lua_State *L = open_state(&m);
   lua_pushlightuserdata(L, &m);

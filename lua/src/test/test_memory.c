@@ -12,15 +12,13 @@
 
 #include "lphub.h"
 
-static void *own(void *ud, void *block, size_t old, size_t size) {
-  (void)ud, (void)old;
+static void *own(void *, void *block, size_t, size_t size) {
   if (size) return realloc(block, size);
   free(block);
   return NULL;
 }
 
-static void a_state_with_an_allocator_of_its_own_keeps_it(void **state) {
-  (void)state;
+static void a_state_with_an_allocator_of_its_own_keeps_it(void **) {
   int mark;
   void *ud;
   lua_State *L = lph_newstate(own, &mark, 1);
@@ -36,8 +34,7 @@ static void run(lua_State *L, const char *code) {
 }
 
 /* Blocks from before grow, shrink and go like all others. */
-static void one_of_luaL_newstate_gets_a_faster_one(void **state) {
-  (void)state;
+static void one_of_luaL_newstate_gets_a_faster_one(void **) {
   const char *chosen = getenv("PHUB_MALLOC");
   bool libc = chosen && strcmp(chosen, "libc") == 0;
   lua_State *L = luaL_newstate();
@@ -74,8 +71,7 @@ static with_phub open_state(void) {
 }
 
 /* From each size a block grows to all larger ones, shrinks again, and keeps what is in it. */
-static void blocks_of_all_sizes_grow_and_shrink(void **state) {
-  (void)state;
+static void blocks_of_all_sizes_grow_and_shrink(void **) {
   static const size_t sizes[] = {1, 8, 15, 24, 100, 4096, 1 << 16, 1 << 20, 5 << 20};
   enum { N = sizeof sizes / sizeof *sizes };
   with_phub w = open_state();
@@ -100,8 +96,7 @@ static void blocks_of_all_sizes_grow_and_shrink(void **state) {
 
 /* mimalloc takes blocks of this size from another part of the address space. Hardly any of it is
  * touched. */
-static void a_block_of_more_than_a_gigabyte_comes_and_goes(void **state) {
-  (void)state;
+static void a_block_of_more_than_a_gigabyte_comes_and_goes(void **) {
   const size_t size = (size_t)5 << 28;
   with_phub w = open_state();
   char *p = w.allocate(w.ud, NULL, 0, size);
@@ -112,16 +107,14 @@ static void a_block_of_more_than_a_gigabyte_comes_and_goes(void **state) {
 }
 
 /* Plain Lua aligns userdata without user values as malloc does, and libraries may need that. */
-static void userdata_is_aligned_as_without_phub(void **state) {
-  (void)state;
+static void userdata_is_aligned_as_without_phub(void **) {
   with_phub w = open_state();
   for (size_t size = 16; size < 200; size += 8)
     assert_int_equal((uintptr_t)lua_newuserdatauv(w.L, size, 0) % alignof(max_align_t), 0);
   lua_close(w.L);
 }
 
-static void a_large_string_takes_the_block_where_its_bytes_stand(void **state) {
-  (void)state;
+static void a_large_string_takes_the_block_where_its_bytes_stand(void **) {
   static const size_t sizes[] = {1, 100, 5 << 20};
   const char *chosen = getenv("PHUB_MALLOC");
   with_phub w = open_state();

@@ -70,8 +70,7 @@ static const char check[] = "local node = phub.node\n"
                             "assert(phub.stop 'h')\n"
                             "assert(node.stop())";
 
-static void a_node_may_run_out_of_memory(void **state) {
-  (void)state;
+static void a_node_may_run_out_of_memory(void **) {
   int fds = ne_count("/proc/self/fd"), threads = ne_count("/proc/self/task");
   long step = te_slower() > 3 ? 7 : 1, n = 1; /* valgrind sees a part of them */
   for (bool tripped = true; tripped; n += step) {
@@ -92,8 +91,7 @@ static void a_node_may_run_out_of_memory(void **state) {
   print_message("%ld points of failure\n", n - 1);
 }
 
-static int setup(void **state) {
-  (void)state;
+static int setup(void **) {
   int ends[2];
   setenv("PHUB_LOG", "error", 0);
   if (oom_init() || pipe(ends)) return -1;
@@ -110,8 +108,7 @@ static int setup(void **state) {
   return rc ? -1 : 0;
 }
 
-static int teardown(void **state) {
-  (void)state;
+static int teardown(void **) {
   kill(peer, SIGKILL);
   return waitpid(peer, NULL, 0) == peer ? 0 : -1;
 }

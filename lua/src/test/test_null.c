@@ -37,8 +37,7 @@ static void run(const char *code) {
   lua_close(L);
 }
 
-static void it_is_itself_in_messages_and_replies(void **state) {
-  (void)state;
+static void it_is_itself_in_messages_and_replies(void **) {
   run("phub.run(function()\n"
       "  process.send(process.self(), null)\n"
       "  assert(process.receive(0) == null)\n"
@@ -55,8 +54,7 @@ static void it_is_itself_in_messages_and_replies(void **state) {
       "end)");
 }
 
-static void it_is_itself_in_arguments_and_reasons(void **state) {
-  (void)state;
+static void it_is_itself_in_arguments_and_reasons(void **) {
   run("phub.run(function(arg, deep)\n"
       "  assert(arg == null and deep.x == null)\n"
       "  local pid, ref = process.spawn_monitor(function(x) process.exit { x, why = null } end, "
@@ -69,8 +67,7 @@ static void it_is_itself_in_arguments_and_reasons(void **state) {
       "end, null, { x = null })");
 }
 
-static void it_is_itself_in_children_of_hubs(void **state) {
-  (void)state;
+static void it_is_itself_in_children_of_hubs(void **) {
   run("package.loaded.nulls = { start = function(...)\n"
       "  local arg, rest = ...\n"
       "  assert(arg == null and rest.x == null)\n"
@@ -88,8 +85,7 @@ static void it_is_itself_in_children_of_hubs(void **state) {
       "end)");
 }
 
-static void other_light_userdata_stay_at_home(void **state) {
-  (void)state;
+static void other_light_userdata_stay_at_home(void **) {
   run("phub.run(function()\n"
       "  local _, err = process.send(process.self(), { f = pointer })\n"
       "  assert(err.code == 'not_serialisable' and err.message == 'message.f: userdata')\n"
@@ -118,8 +114,7 @@ static int serve(void) {
   return failed;
 }
 
-static void it_is_itself_on_another_node(void **state) {
-  (void)state;
+static void it_is_itself_on_another_node(void **) {
   pid_t child = fork();
   if (child == 0) _exit(serve());
   run("phub.run(function()\n"

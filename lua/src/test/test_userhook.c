@@ -14,8 +14,7 @@ int luaopen_phub_core(lua_State *L);
 static lua_State *main_state;
 static int heard; /* events of the hook, outside the main chunk */
 
-static void hook(lua_State *L, lua_Debug *ar) {
-  (void)ar;
+static void hook(lua_State *L, lua_Debug *) {
   heard += L != main_state;
 }
 

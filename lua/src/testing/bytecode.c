@@ -33,8 +33,7 @@ typedef struct dump {
   size_t size;
 } dump;
 
-static int append(lua_State *L, const void *piece, size_t size, void *context) {
-  (void)L;
+static int append(lua_State *, const void *piece, size_t size, void *context) {
   dump *to = context;
   if (to->bytes && size) memcpy(to->bytes + to->size, piece, size);
   to->size += size;

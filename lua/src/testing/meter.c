@@ -117,8 +117,7 @@ static bool may_allocate(lph_block_kind kind, size_t size, size_t used) {
 /* ---- CPU time ---- */
 
 /* The interrupted code has been in one loop of Lua's library for seconds, and never continues. */
-static void on_cpu_second(int number) {
-  (void)number;
+static void on_cpu_second(int) {
   if (!stepping || ++cpu_seconds < FATAL_CPU_SECONDS) return;
   char text[LUA_IDSIZE + 128];
   int size = snprintf(text, sizeof text,

@@ -171,9 +171,7 @@ long lph_memory_trim_begin(void) {
 
 static void visit_segments(void) {}
 
-void lph_memory_trim_end(long delay) {
-  (void)delay;
-}
+void lph_memory_trim_end(long) {}
 #endif
 
 void lph_memory_trim(void) {

@@ -128,9 +128,7 @@ static int id_tostring(lua_State *L) {
   return 1;
 }
 
-static int indexed(lua_State *L, int status, lua_KContext k) {
-  (void)status;
-  (void)k;
+static int indexed(lua_State *L, int, lua_KContext) {
   return lua_gettop(L);
 }
 

@@ -248,8 +248,7 @@ typedef struct table_set {
   ph_buf *repeats;
 } table_set;
 
-static bool is_any(const void *item, const void *key) {
-  (void)item, (void)key;
+static bool is_any(const void *, const void *) {
   return true;
 }
 

@@ -37,14 +37,11 @@ static ph_node *node(void) {
 
 /* ---- the node's own work ---- */
 
-static void on_answer(ph_waiter *waiter, int err, ph_msg *m, ph_bytes *reason) {
-  (void)err, (void)reason;
+static void on_answer(ph_waiter *waiter, int, ph_msg *m, ph_bytes *) {
   ph_msg_free(waiter->sys, m);
 }
 
-static void on_route(ph_route *r, int err, ph_pid pid) {
-  (void)r, (void)err, (void)pid;
-}
+static void on_route(ph_route *, int, ph_pid) {}
 
 static ph_pid theirs(fz_input *in) {
   ph_nodeent *e = ph_sys_node(&node()->sys, w.peer.name, strlen(w.peer.name), w.peer.incarnation);

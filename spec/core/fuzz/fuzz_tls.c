@@ -66,9 +66,8 @@ static void *keep(void *ctx, ph_conn *c) {
   return at ? who : NULL;
 }
 
-static void forget(void *ctx, ph_conn *c, void *user, int reason) {
+static void forget(void *ctx, ph_conn *c, void *, int) {
   ph_conn **at = slot_of(ctx, c);
-  (void)user, (void)reason;
   if (at) *at = NULL;
 }
 
@@ -76,20 +75,15 @@ static void on_dialled(void *ctx, ph_conn *c, void *user, int err) {
   if (err < 0) forget(ctx, c, user, err);
 }
 
-static void on_data(void *ctx, ph_conn *c, void *user, const uint8_t *p, size_t n) {
-  (void)ctx, (void)c, (void)user, (void)p, (void)n;
-}
+static void on_data(void *, ph_conn *, void *, const uint8_t *, size_t) {}
 
-static void on_refused(void *ctx, ph_conn *c, void *user, const char *why) {
+static void on_refused(void *ctx, ph_conn *c, void *user, const char *) {
   stranger *who = ctx;
-  (void)why;
   forget(who, c, user, 0);
   who->t->ops->close(who->t, c, 1);
 }
 
-static void on_drain(void *ctx, ph_conn *c, void *user) {
-  (void)ctx, (void)c, (void)user;
-}
+static void on_drain(void *, ph_conn *, void *) {}
 
 static void arrive(stranger *who, bool with_tls) {
   char bound[32], why[PH_TLS_WHY];
@@ -171,8 +165,7 @@ static void held(void) {
   assert(st.links == 0 && sim_told(&s, 0, PH_EV_NODE_UP, NULL) == 0);
 }
 
-int LLVMFuzzerInitialize(int *argc, char ***argv) {
-  (void)argc, (void)argv;
+int LLVMFuzzerInitialize(int *, char ***) {
   if (certs_make(&files, "sim") != 0) abort();
   cfg = certs_config(&files, "sim.pem", "sim.key", "ca.pem");
   return 0;

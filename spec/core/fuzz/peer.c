@@ -179,17 +179,15 @@ static void *on_accept(void *ctx, ph_conn *conn) {
   return c;
 }
 
-static void on_dialled(void *ctx, ph_conn *conn, void *user, int err) {
+static void on_dialled(void *, ph_conn *conn, void *user, int err) {
   fz_conn *c = user;
-  (void)ctx;
   c->conn = err < 0 ? NULL : conn;
   c->open = err >= 0;
   if (c->open && c->peer->cookie) greet(c);
 }
 
-static void on_data(void *ctx, ph_conn *conn, void *user, const uint8_t *p, size_t n) {
+static void on_data(void *, ph_conn *, void *user, const uint8_t *p, size_t n) {
   fz_conn *c = user;
-  (void)ctx, (void)conn;
   if (!c->peer->cookie) {
     if (ph_buf_size(&c->theirs) < HEARD) ph_w_raw(&c->theirs, p, n);
     return;
@@ -198,16 +196,13 @@ static void on_data(void *ctx, ph_conn *conn, void *user, const uint8_t *p, size
   assert(err == 0); /* a node writes nothing malformed */
 }
 
-static void on_close(void *ctx, ph_conn *conn, void *user, int reason) {
+static void on_close(void *, ph_conn *, void *user, int) {
   fz_conn *c = user;
-  (void)ctx, (void)conn, (void)reason;
   c->conn = NULL;
   c->open = c->proven = false;
 }
 
-static void on_drain(void *ctx, ph_conn *conn, void *user) {
-  (void)ctx, (void)conn, (void)user;
-}
+static void on_drain(void *, ph_conn *, void *) {}
 
 /* ---- life ---- */
 

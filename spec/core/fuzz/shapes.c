@@ -123,12 +123,11 @@ static bool fields_of(ph_reader *r, const char *f, const char *end) {
   return true;
 }
 
-static void on_message(int kind, uint64_t type, const uint8_t *p, size_t n) {
+static void on_message(int, uint64_t type, const uint8_t *p, size_t n) {
   const shape *s = type < 256 && released[type].name ? &released[type] : NULL;
   ph_reader r;
   uint32_t count;
   uint64_t number;
-  (void)kind;
   if (!s || heard[type] < 0) return;
   ph_reader_init(&r, p, n);
   bool ok = !ph_r_array(&r, &count) && !ph_r_uint(&r, &number) &&
@@ -148,13 +147,11 @@ static hs world;
 static town settled;
 static bool unread; /* the node has found a message that it cannot read */
 
-static void on_note(void *ctx, hs_node *n, const char *what, const char *about, size_t len) {
-  (void)ctx, (void)n, (void)about, (void)len;
+static void on_note(void *, hs_node *, const char *what, const char *, size_t) {
   unread |= strcmp(what, "a message cannot be read") == 0;
 }
 
-static void on_log(void *ctx, hs_node *n, int level, const char *line) {
-  (void)ctx, (void)n, (void)level;
+static void on_log(void *, hs_node *, int, const char *line) {
   unread |= strstr(line, ph_err_text(PH_EMALFORMED)) != NULL;
 }
 

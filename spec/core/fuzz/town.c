@@ -16,13 +16,11 @@ static ph_run answer(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static ph_run sleep_on(ph_sys *s, ph_proc *p) {
-  (void)s, (void)p;
+static ph_run sleep_on(ph_sys *, ph_proc *) {
   return PH_RUN_WAIT;
 }
 
-static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)s, (void)reason;
+static void ended(ph_sys *, ph_proc *p, ph_bytes *) {
   town *t = p->data;
   if (!t) return;
   if (t->echo == p) t->echo = NULL;
@@ -34,10 +32,9 @@ static const ph_behaviour answers = {"answers", answer, ended};
 static const ph_behaviour sleeps = {"sleeps", sleep_on, ended};
 
 /* of module "c": "fail" fails, all others start */
-static void start(void *ctx, ph_hub *hub, const char *id, size_t len, const ph_spec *spec,
+static void start(void *ctx, ph_hub *hub, const char *, size_t, const ph_spec *spec,
                   uint64_t token) {
   hs_node *n = ctx;
-  (void)id, (void)len;
   bool fails = spec->function[0] == 'f';
   ph_proc *p = fails ? NULL : ph_spawn(&n->node.sys, &answers, NULL);
   ph_hub_started(hub, token, p ? p->pid : 0, p ? NULL : ph_reason_str(&n->node.sys, "will not", 8));

@@ -28,12 +28,11 @@ uint64_t tr_now(void) {
 
 /* ---- what n0 hears ---- */
 
-static int on_message(void *ctx, int kind, const uint8_t *p, size_t n, size_t wire) {
+static int on_message(void *ctx, int kind, const uint8_t *p, size_t n, size_t) {
   tap *t = ctx;
   ph_reader r;
   uint32_t count;
   uint64_t type;
-  (void)wire;
   ph_reader_init(&r, p, n);
   int err = ph_r_array(&r, &count);
   if (!err) err = ph_r_uint(&r, &type);
@@ -89,8 +88,7 @@ static void on_close(void *ctx, ph_conn *conn, void *user, int reason) {
 
 /* ---- work ---- */
 
-static void answered(ph_waiter *waiter, int err, ph_msg *m, ph_bytes *reason) {
-  (void)err, (void)reason;
+static void answered(ph_waiter *waiter, int, ph_msg *m, ph_bytes *) {
   ph_msg_free(waiter->sys, m);
 }
 
@@ -133,9 +131,7 @@ static void talk(int i, int k) {
   hs_ms(&world, 20);
 }
 
-static void routed(ph_route *r, int err, ph_pid pid) {
-  (void)r, (void)err, (void)pid;
-}
+static void routed(ph_route *, int, ph_pid) {}
 
 /* messages by id, for children here, there, and nowhere */
 static void by_id(int i) {

@@ -54,8 +54,7 @@ static void stands_still(sim *s, int still, int other) {
   sim_fault(s);
 }
 
-static bool counts_down(hs *w, void *steps) {
-  (void)w;
+static bool counts_down(hs *, void *steps) {
   return --*(int *)steps < 0;
 }
 
@@ -95,8 +94,7 @@ static void leaves(sim *s, int still, int other) {
   leaves_within(s, still, other, -1);
 }
 
-static void starts(sim *s, int still, int other) {
-  (void)still;
+static void starts(sim *s, int, int other) {
   sim_guests_come(s, other, GUESTS, SOON_MS);
   sim_guests_go(s, other, GUESTS, SOON_MS);
   sim_count(s, "children start and stop beside a node that stands still");

@@ -227,8 +227,7 @@ static void on_call_over(hs_call *call) {
   record_return(call->ctx, call->err, call->err ? 0 : call->result);
 }
 
-static void on_op_done(void *ctx, hs_op *op) {
-  (void)ctx;
+static void on_op_done(void *, hs_op *op) {
   int err = op->cut_off ? PH_ENOTALIVE : op->ok[0] == 1 ? 0 : op->err[0];
   if (!err && op->ok[0] != 1) err = PH_ESTARTFAILED;
   hs_op_end(op);
@@ -263,8 +262,7 @@ static void on_migrated(ph_pin *p) {
   record_return(PH_CONTAINER(p, client, pin), p->err, 0);
 }
 
-static void on_probed(ph_route *r, int err, ph_pid pid) {
-  (void)pid;
+static void on_probed(ph_route *r, int err, ph_pid) {
   record_return(PH_CONTAINER(r, client, probe), err, 0);
 }
 

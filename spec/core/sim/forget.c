@@ -34,9 +34,8 @@ typedef struct lost {
   const char *name;
 } lost;
 
-static bool is_lost(hs *w, void *arg) {
+static bool is_lost(hs *, void *arg) {
   const lost *x = arg;
-  (void)w;
   return !ph_sys_node_named(&x->by->node.sys, x->name, strlen(x->name));
 }
 

@@ -3,8 +3,7 @@
 
 enum { FIRST = SIM_IDS + SIM_STATIC };
 
-static bool is_done(hs *w, void *arg) {
-  (void)w;
+static bool is_done(hs *, void *arg) {
   return ((hs_op *)arg)->done;
 }
 

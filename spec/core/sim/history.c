@@ -8,8 +8,7 @@ static void draw(sim *s, int round, sim_draws what) {
   te_init(&s->draws, ph_hash64(s->seed << 16 ^ (uint64_t)round << 4 ^ (uint64_t)what));
 }
 
-static bool is_formed(hs *w, void *arg) {
-  (void)arg;
+static bool is_formed(hs *w, void *) {
   return hs_formed(w, NULL);
 }
 

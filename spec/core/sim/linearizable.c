@@ -140,8 +140,7 @@ static void finish_leave(cluster *c, int i) {
 
 /* ---- Time */
 
-static bool has_victim(hs *w, void *arg) {
-  (void)w;
+static bool has_victim(hs *, void *arg) {
   return ((const cluster *)arg)->victim >= 0;
 }
 
@@ -201,8 +200,7 @@ static void choose_victim(void *ctx, int node, int id) {
     if (c->w->live[i][id] && sim_below(c->s, 4)) c->victim = i;
 }
 
-static void crash_at_reply(cluster *c, int i) {
-  (void)i;
+static void crash_at_reply(cluster *c, int) {
   clients_on_reply(c->clients, choose_victim, c);
 }
 
@@ -224,8 +222,7 @@ static void stall(cluster *c, int i) {
   hs_away(c->w, i, ms);
 }
 
-static void partition(cluster *c, int i) {
-  (void)i;
+static void partition(cluster *c, int) {
   if (sim_below(c->s, 2)) sim_heal(c->s);
   sim_draw_cut(c->s);
 }
@@ -244,8 +241,7 @@ static void slow_down_disk(cluster *c, int i) {
 }
 
 /* Nodes get the new setting when they next start, so other faults meet a mixed cluster. */
-static void switch_leases(cluster *c, int i) {
-  (void)i;
+static void switch_leases(cluster *c, int) {
   c->w->config.waives_leases ^= true;
   TELL(c->s, -1, "nodes start with leases = %s", c->w->config.waives_leases ? "false" : "true");
 }
@@ -263,8 +259,7 @@ static void roll_out_leases(cluster *c, int first) {
   }
 }
 
-static void heal(cluster *c, int i) {
-  (void)i;
+static void heal(cluster *c, int) {
   sim_heal(c->s);
 }
 
@@ -281,16 +276,14 @@ static void delay_link(cluster *c, int i) {
   ph_memnet_delay(c->w->net, i, other, us / 4, us);
 }
 
-static void add_member(cluster *c, int i) {
-  (void)i;
+static void add_member(cluster *c, int) {
   if (c->w->count - count(c, is_observer) == c->s->nodes + NEW_MEMBERS) return;
   int added = add_node(c, false);
   c->machines[added].joining = true;
   boot(c, added);
 }
 
-static void add_observer(cluster *c, int i) {
-  (void)i;
+static void add_observer(cluster *c, int) {
   if (count(c, is_observer) < OBSERVERS) boot(c, add_node(c, true));
 }
 
@@ -348,21 +341,18 @@ static bool has_database(const cluster *c, int i) {
   return c->w->database && is_up(c, i);
 }
 
-static void mend_database(cluster *c, int i) {
-  (void)i;
+static void mend_database(cluster *c, int) {
   TELL(c->s, -1, "the database works");
   *ph_memdb_faults_of(c->w->database) = (ph_memdb_faults){0};
 }
 
-static void stop_database(cluster *c, int i) {
-  (void)i;
+static void stop_database(cluster *c, int) {
   TELL(c->s, -1, "the database stops");
   ph_memdb_faults_of(c->w->database)->is_down = true;
 }
 
-static void disturb_database(cluster *c, int i) {
+static void disturb_database(cluster *c, int) {
   int percent = 1 + sim_below(c->s, 40);
-  (void)i;
   TELL(c->s, -1, "the database fails for %d %% of its requests", percent);
   ph_memdb_faults_of(c->w->database)->unreliable = percent / 100.0;
 }
@@ -372,15 +362,13 @@ static void cut_database(cluster *c, int i) {
   ph_memdb_faults_of(c->w->database)->is_cut[c->w->n[i].host] = true;
 }
 
-static void cancel_commits(cluster *c, int i) {
+static void cancel_commits(cluster *c, int) {
   int percent = 1 + sim_below(c->s, 40);
-  (void)i;
   TELL(c->s, -1, "the database warns about %d %% of its commits", percent);
   ph_memdb_faults_of(c->w->database)->warns = percent / 100.0;
 }
 
-static void add_pooler(cluster *c, int i) {
-  (void)i;
+static void add_pooler(cluster *c, int) {
   TELL(c->s, -1, "the database is behind a pooler");
   ph_memdb_faults_of(c->w->database)->is_pooled = true;
 }
@@ -547,9 +535,8 @@ static void on_kid(void *ctx, hs_kid *k, const ph_bytes *ended) {
   TELL((sim *)ctx, k->n->host, "c%d %s", k->id, ended ? "has ended" : "runs");
 }
 
-static void on_log(void *ctx, hs_node *n, int level, const char *line) {
+static void on_log(void *ctx, hs_node *n, int, const char *line) {
   sim *s = ctx;
-  (void)level;
   if (s->trace) sim_say(s, n->host, "| %s", line);
 }
 

@@ -133,9 +133,8 @@ static void knock(struct sim_lobbies *l, int node, int id) {
   if (err) ph_msg_free(&s->w->n[node].node.sys, m);
 }
 
-static bool is_idle(hs *w, void *arg) {
+static bool is_idle(hs *, void *arg) {
   const guest *g = arg;
-  (void)w;
   return !g->call.busy;
 }
 
@@ -175,10 +174,9 @@ static void event(struct sim_lobbies *l) {
   }
 }
 
-static bool all_out(hs *w, void *arg) {
+static bool all_out(hs *, void *arg) {
   struct sim_lobbies *l = arg;
   bool out = true;
-  (void)w;
   for (int i = 0; i < GUESTS; i++) {
     act(l, i);
     out &= !l->guests[i].call.busy && !l->guests[i].inside;
@@ -200,16 +198,14 @@ static bool all_closed(hs *w, void *arg) {
   return true;
 }
 
-static bool all_heard(hs *w, void *arg) {
+static bool all_heard(hs *, void *arg) {
   const struct sim_lobbies *l = arg;
-  (void)w;
   for (const lobby *x = l->at; x < l->at + LOBBIES; x++)
     if (x->knocks) return false;
   return true;
 }
 
-static bool is_formed(hs *w, void *arg) {
-  (void)arg;
+static bool is_formed(hs *w, void *) {
   return hs_formed(w, NULL);
 }
 

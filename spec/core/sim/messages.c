@@ -139,9 +139,8 @@ void sim_cast(sim *s, int node, int id, size_t bytes) {
 
 static void call_go(sim_msg *x);
 
-static void call_done(ph_waiter *w, int err, ph_msg *m, ph_bytes *reason) {
+static void call_done(ph_waiter *w, int err, ph_msg *m, ph_bytes *) {
   sim_msg *x = PH_CONTAINER(w, sim_msg, waiter);
-  (void)reason;
   if (m) ph_msg_free(sys_of(x), m);
   const ph_nodeent *e = ph_sys_node_at(sys_of(x), ph_id_node(w->obj.target_pid));
   if (err == PH_ETIMEOUT && e->index != PH_SELF && !e->peer)

@@ -52,9 +52,8 @@ static bool is_ready(const site *o, int i) {
          ph_hub_readiness(n->hub) == PH_READY;
 }
 
-static bool is_subject_ready(hs *w, void *arg) {
+static bool is_subject_ready(hs *, void *arg) {
   const site *o = arg;
-  (void)w;
   return is_ready(o, o->subject);
 }
 
@@ -88,13 +87,11 @@ static bool has_subject_stopped(hs *w, void *arg) {
   return w->n[((const site *)arg)->subject].stopped;
 }
 
-static bool are_probes_done(hs *w, void *arg) {
-  (void)w;
+static bool are_probes_done(hs *, void *arg) {
   return !clients_probing(((site *)arg)->clients);
 }
 
-static bool never(hs *w, void *arg) {
-  (void)w, (void)arg;
+static bool never(hs *, void *) {
   return false;
 }
 

@@ -101,8 +101,7 @@ static void on_kid(void *ctx, hs_kid *k, const ph_bytes *ended) {
     sim_fail(o->s, "c%d was stopped, and runs on node %d", k->id, k->n->host);
 }
 
-static void on_note(void *ctx, hs_node *n, const char *what, const char *about, size_t len) {
-  (void)n, (void)about, (void)len;
+static void on_note(void *ctx, hs_node *, const char *what, const char *, size_t) {
   sim_count(((outages *)ctx)->s, what);
 }
 

@@ -203,8 +203,7 @@ static void check_sides(sim *s) {
   sim_why_sides(s, x.most);
 }
 
-static bool is_meshed(hs *w, void *arg) {
-  (void)arg;
+static bool is_meshed(hs *w, void *) {
   for (int i = 0; i < w->count; i++) {
     ph_cluster_stats x;
     ph_cluster_stats_get(w->n[i].c, &x);

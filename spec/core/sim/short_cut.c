@@ -40,8 +40,7 @@ static uint64_t resets(const sim *s) {
   return n;
 }
 
-static bool is_answered(hs *w, void *arg) {
-  (void)w;
+static bool is_answered(hs *, void *arg) {
   return !sim_msgs_open(arg);
 }
 

@@ -34,9 +34,7 @@ static ph_run watch(ph_sys *sys, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void ended(ph_sys *sys, ph_proc *p, ph_bytes *reason) {
-  (void)sys, (void)p, (void)reason;
-}
+static void ended(ph_sys *, ph_proc *, ph_bytes *) {}
 
 static const ph_behaviour behaviour = {"watcher", watch, ended};
 

@@ -210,8 +210,7 @@ static void check_moves(world *w) {
   assert_int_equal(w->moves, moved);
 }
 
-static void nodes_come_and_go(void **state) {
-  (void)state;
+static void nodes_come_and_go(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     world *w = make(seed, 3);
     start(w, 1);
@@ -289,15 +288,13 @@ static void have_others(const char *migration) {
   end(w);
 }
 
-static void instances_have_others(void **state) {
-  (void)state;
+static void instances_have_others(void **) {
   have_others("cold_swap");
   have_others("hot_swap handover=true");
 }
 
 /* Children of a lost node may start only after some time, when it has no lease any more. */
-static void nodes_have_taken_over_when_they_say_so(void **state) {
-  (void)state;
+static void nodes_have_taken_over_when_they_say_so(void **) {
   world *w = calloc(1, sizeof *w);
   hs_init(&w->s, 3);
   hs_strategy(&w->s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
@@ -314,9 +311,8 @@ static void nodes_have_taken_over_when_they_say_so(void **state) {
 }
 
 /* A quorum takes leases from the others, which come with their heartbeats. */
-static void nodes_have_a_quorum_when_they_say_so(void **state) {
+static void nodes_have_a_quorum_when_they_say_so(void **) {
   static const char *const strategies[] = {"static_quorum quorum_size=2", "majority_quorum"};
-  (void)state;
   for (int i = 0; i < 2; i++) {
     world *w = calloc(1, sizeof *w);
     hs_init(&w->s, 4);
@@ -336,8 +332,7 @@ static void nodes_have_a_quorum_when_they_say_so(void **state) {
   }
 }
 
-static void every_node_hears_of_a_restart(void **state) {
-  (void)state;
+static void every_node_hears_of_a_restart(void **) {
   world *w = make(8, 3);
   start(w, 0);
   for (int id = 0; id < IDS / 2; id++) hs_kill_child(&w->s, id, "oops");
@@ -350,8 +345,7 @@ static void every_node_hears_of_a_restart(void **state) {
   end(w);
 }
 
-static void nothing_is_noted_unasked(void **state) {
-  (void)state;
+static void nothing_is_noted_unasked(void **) {
   world *w = make(7, 1);
   ph_hub *h = w->s.n[0].hub;
   ph_hub_events(h, 1U << PH_E_PID_UPDATE);

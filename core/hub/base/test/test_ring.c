@@ -39,8 +39,7 @@ static int owner(const ph_ring *r, int i) {
   return (int)(((char *)ph_ring_first(r, id_hash(i)) - names[0]) / (int)sizeof names[0]);
 }
 
-static void no_node_has_much_more_than_its_share(void **state) {
-  (void)state;
+static void no_node_has_much_more_than_its_share(void **) {
   te t;
   ph_ring r;
   te_init(&t, 1);
@@ -57,8 +56,7 @@ static void no_node_has_much_more_than_its_share(void **state) {
 }
 
 /* an 11th takes about its share from all, and nothing else moves; it goes, and all is as before */
-static void a_newcomer_moves_only_what_goes_to_it(void **state) {
-  (void)state;
+static void a_newcomer_moves_only_what_goes_to_it(void **) {
   static uint8_t before[IDS];
   te t;
   ph_ring r;
@@ -84,8 +82,7 @@ static void a_newcomer_moves_only_what_goes_to_it(void **state) {
 }
 
 /* whatever way led there, and in whatever order the nodes are given, the ring is the same */
-static void the_ring_depends_on_the_names_alone(void **state) {
-  (void)state;
+static void the_ring_depends_on_the_names_alone(void **) {
   te t;
   ph_ring straight, winding;
   te_init(&t, 3);
@@ -121,8 +118,7 @@ static void the_ring_depends_on_the_names_alone(void **state) {
 }
 
 /* the users of nodes that stay are those given last */
-static void users_are_those_given_last(void **state) {
-  (void)state;
+static void users_are_those_given_last(void **) {
   te t;
   ph_ring r;
   int a, b, c;
@@ -147,8 +143,7 @@ static void users_are_those_given_last(void **state) {
 
 /* The points of a name, as every version of the protocol must compute them: XXH3-64 of "n1@a", NUL
  * and the index in four bytes, little-endian. The numbers were computed apart from this code. */
-static void the_points_are_those_of_the_protocol(void **state) {
-  (void)state;
+static void the_points_are_those_of_the_protocol(void **) {
   te t;
   ph_ring r;
   te_init(&t, 5);
@@ -168,8 +163,7 @@ static void the_points_are_those_of_the_protocol(void **state) {
 }
 
 /* two names may meet in one point: the lower name has it */
-static void ties_go_to_the_lower_name(void **state) {
-  (void)state;
+static void ties_go_to_the_lower_name(void **) {
   te t;
   ph_ring r;
   int a, b;
@@ -191,8 +185,7 @@ static void ties_go_to_the_lower_name(void **state) {
   TE_END(&t);
 }
 
-static void firsts_are_distinct_and_in_order(void **state) {
-  (void)state;
+static void firsts_are_distinct_and_in_order(void **) {
   te t;
   ph_ring r, less;
   te_init(&t, 7);
@@ -223,8 +216,7 @@ static void firsts_are_distinct_and_in_order(void **state) {
   TE_END(&t);
 }
 
-static void nodes_are_found_by_name(void **state) {
-  (void)state;
+static void nodes_are_found_by_name(void **) {
   te t;
   te_init(&t, 11);
   ph_ring r;
@@ -246,8 +238,7 @@ static void nodes_are_found_by_name(void **state) {
   TE_END(&t);
 }
 
-static void none_and_one(void **state) {
-  (void)state;
+static void none_and_one(void **) {
   te t;
   ph_ring r;
   void *out[2];
@@ -271,8 +262,7 @@ static void none_and_one(void **state) {
   TE_END(&t);
 }
 
-static void a_hash_belongs_to_the_point_at_or_after_it(void **state) {
-  (void)state;
+static void a_hash_belongs_to_the_point_at_or_after_it(void **) {
   te t;
   ph_ring r;
   te_init(&t, 9);
@@ -289,8 +279,7 @@ static void a_hash_belongs_to_the_point_at_or_after_it(void **state) {
   TE_END(&t);
 }
 
-static void without_memory_the_old_ring_stays(void **state) {
-  (void)state;
+static void without_memory_the_old_ring_stays(void **) {
   te t;
   ph_ring r;
   te_init(&t, 10);
@@ -317,8 +306,7 @@ static void without_memory_the_old_ring_stays(void **state) {
 }
 
 /* and each keeps its own users; the table goes with the last of them */
-static void rings_of_one_pool_with_the_same_nodes_have_one_table(void **state) {
-  (void)state;
+static void rings_of_one_pool_with_the_same_nodes_have_one_table(void **) {
   te t;
   ph_ring_pool pool;
   ph_ring a, b;

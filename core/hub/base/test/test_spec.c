@@ -109,8 +109,7 @@ static const field_case fields[] = {
     {"restarts", V("\xa9permanent"), BAD},
 };
 
-static void fields_are_checked_and_taken_apart(void **state) {
-  (void)state;
+static void fields_are_checked_and_taken_apart(void **) {
   world w;
   begin(&w);
   for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
@@ -141,8 +140,7 @@ static void fields_are_checked_and_taken_apart(void **state) {
   end(&w);
 }
 
-static void a_start_is_module_function_and_arguments(void **state) {
-  (void)state;
+static void a_start_is_module_function_and_arguments(void **) {
   static const struct {
     const char *value;
     size_t n;
@@ -196,8 +194,7 @@ static void a_start_is_module_function_and_arguments(void **state) {
   end(&w);
 }
 
-static void what_is_no_map_is_refused(void **state) {
-  (void)state;
+static void what_is_no_map_is_refused(void **) {
   static const struct {
     const char *value;
     size_t n;
@@ -226,8 +223,7 @@ static void what_is_no_map_is_refused(void **state) {
   end(&w);
 }
 
-static void a_spec_can_have_nodes_added(void **state) {
-  (void)state;
+static void a_spec_can_have_nodes_added(void **) {
   world w;
   begin(&w);
   ph_buf b;
@@ -253,8 +249,7 @@ static void a_spec_can_have_nodes_added(void **state) {
   end(&w);
 }
 
-static void equal_specs_are_one(void **state) {
-  (void)state;
+static void equal_specs_are_one(void **) {
   world w;
   ph_buf a, b;
   ph_spec *s, *again, *other;
@@ -294,8 +289,7 @@ static void equal_specs_are_one(void **state) {
   TE_END(&w.t);
 }
 
-static void many_specs_are_told_apart(void **state) {
-  (void)state;
+static void many_specs_are_told_apart(void **) {
   enum { N = 2000 };
   static ph_spec *all[N];
   world w;
@@ -323,8 +317,7 @@ static void many_specs_are_told_apart(void **state) {
   end(&w);
 }
 
-static void without_memory_nothing_is_kept(void **state) {
-  (void)state;
+static void without_memory_nothing_is_kept(void **) {
   world w;
   ph_buf b;
   ph_spec *s;

@@ -180,9 +180,8 @@ static void note_instance(void *ctx, hs_kid *k, const ph_bytes *reason) {
     begin_instance(ctx, k);
 }
 
-static void note_log(void *ctx, hs_node *n, int level, const char *line) {
+static void note_log(void *ctx, hs_node *, int level, const char *line) {
   pairs_history *y = ctx;
-  (void)n;
   if (level >= PH_LOG_WARN && strstr(line, " lose")) y->has_reported_loss = true;
 }
 

@@ -211,9 +211,7 @@ static bool hang_next_start(pairs_history *y) {
 
 /* ---- Nodes */
 
-static void ignore_drain(ph_drain *d) {
-  (void)d;
-}
+static void ignore_drain(ph_drain *) {}
 
 bool pairs_drain(pairs_history *y, int node) {
   if (y->has_left[node] || y->s->n[node].hub->life.is_drained) return false;

@@ -77,9 +77,8 @@ typedef struct watch {
   snapshot before;
 } watch;
 
-static bool has_changed(hs *s, void *arg) {
+static bool has_changed(hs *, void *arg) {
   watch *w = arg;
-  (void)s;
   pairs_poll_child(w->y);
   snapshot now = take_snapshot(w->y);
   if (memcmp(&now, &w->before, sizeof now) != 0) return true;

@@ -3,8 +3,7 @@
 
 #include "hub/test/hubsim.h"
 
-static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **state) {
-  (void)state;
+static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **) {
   hs *s = hs_world(1, 2);
   hs_op op;
   assert_int_equal(hs_start(s, 0, &op, 0, 1, "deaf", "temporary"), 0);
@@ -27,8 +26,7 @@ static void an_instance_obeys_although_it_leaves_a_second_signal_unread(void **s
   hs_free(s);
 }
 
-static void a_child_obeys_a_hub_that_was_killed_during_its_start(void **state) {
-  (void)state;
+static void a_child_obeys_a_hub_that_was_killed_during_its_start(void **) {
   hs *s = hs_world(3, 1);
   hs_op op;
   ph_hub *h = s->n[0].hub;
@@ -44,8 +42,7 @@ static void a_child_obeys_a_hub_that_was_killed_during_its_start(void **state) {
   hs_free(s);
 }
 
-static void an_end_in_a_database_counts_although_the_quorum_is_lost(void **state) {
-  (void)state;
+static void an_end_in_a_database_counts_although_the_quorum_is_lost(void **) {
   hs *s = hs_new(2);
   hs_op op;
   hs_database(s, 2);
@@ -103,18 +100,15 @@ static void finish_on(hs *s, int node) {
   hs_free(s);
 }
 
-static void a_child_that_ends_as_it_arrives_has_ended(void **state) {
-  (void)state;
+static void a_child_that_ends_as_it_arrives_has_ended(void **) {
   finish_on(move_until("hot_swap handover=true", PH_FACT_RUNNING), 1);
 }
 
-static bool has_two_instances(hs *s, void *arg) {
-  (void)arg;
+static bool has_two_instances(hs *s, void *) {
   return s->running == 2;
 }
 
-static void a_process_that_ends_with_its_new_state_has_ended(void **state) {
-  (void)state;
+static void a_process_that_ends_with_its_new_state_has_ended(void **) {
   hs *s = move_until("hot_swap handover=true", PH_FACT_ARRIVING);
   assert_true(hs_until(s, has_two_instances, NULL, 10000));
   hs_kid *k = PH_FIRST(hs_kid, &s->n[1].kids, list);
@@ -127,9 +121,7 @@ static void a_process_that_ends_with_its_new_state_has_ended(void **state) {
   hs_free(s);
 }
 
-static void ignore_drain(ph_drain *d) {
-  (void)d;
-}
+static void ignore_drain(ph_drain *) {}
 
 static bool has_sent_state(hs *s, void *node) {
   const ph_move *m = ph__move_of(hs_row(s, *(const int *)node, 0)->child);
@@ -137,8 +129,7 @@ static bool has_sent_state(hs *s, void *node) {
 }
 
 /* The busy node delays TAKEN beyond `retention`. The old node must not resume the child then. */
-static void a_process_that_ends_with_its_new_state_has_ended_beside_a_busy_node(void **state) {
-  (void)state;
+static void a_process_that_ends_with_its_new_state_has_ended_beside_a_busy_node(void **) {
   hs *s = hs_new(4);
   hs_op op;
   int homes[3];
@@ -164,8 +155,7 @@ static void a_process_that_ends_with_its_new_state_has_ended_beside_a_busy_node(
   hs_free(s);
 }
 
-static void a_child_that_ends_as_it_departs_has_ended(void **state) {
-  (void)state;
+static void a_child_that_ends_as_it_departs_has_ended(void **) {
   hs *s = move_until("hot_swap handover=true", PH_FACT_ARRIVING);
   hs_ms(s, s->slow_start_ms / 2);
   finish_on(s, 0);
@@ -185,8 +175,7 @@ static hs_kid *begin_to_end_on(hs *s, int node) {
   return k;
 }
 
-static void a_child_that_holds_its_row_ends_although_its_next_instance_runs(void **state) {
-  (void)state;
+static void a_child_that_holds_its_row_ends_although_its_next_instance_runs(void **) {
   hs *s = move_until("hot_swap", PH_FACT_ARRIVING);
   hs_kid *k = begin_to_end_on(s, 0);
   hs_ms(s, 2 * s->slow_start_ms);
@@ -197,9 +186,7 @@ static void a_child_that_holds_its_row_ends_although_its_next_instance_runs(void
   hs_free(s);
 }
 
-static void ignore_pin(ph_pin *p) {
-  (void)p;
-}
+static void ignore_pin(ph_pin *) {}
 
 static void pin_to(hs *s, int node, ph_pin *pin) {
   ph_hub *h = s->n[node].hub;
@@ -230,8 +217,7 @@ static void end_during_second_move(uint64_t delay) {
 }
 
 /* A refused claim is repeated within a second, so one of these delays meets its pause. */
-static void a_child_that_moves_on_before_it_holds_its_row_ends(void **state) {
-  (void)state;
+static void a_child_that_moves_on_before_it_holds_its_row_ends(void **) {
   for (uint64_t delay = 0; delay < 1000; delay += 200) end_during_second_move(delay);
 }
 
@@ -241,8 +227,7 @@ static void crash_on(hs *s, int node) {
 }
 
 /* The paused node hears of the crash and of the new start at once. */
-static void an_arrival_ends_if_its_child_crashes_and_begins_anew(void **state) {
-  (void)state;
+static void an_arrival_ends_if_its_child_crashes_and_begins_anew(void **) {
   hs *s = move_until("hot_swap handover=true", PH_FACT_RUNNING);
   ph_pin there, back;
   hs_ms(s, 2000);
@@ -259,13 +244,11 @@ static void an_arrival_ends_if_its_child_crashes_and_begins_anew(void **state) {
   hs_free(s);
 }
 
-static bool is_node_0_alone(hs *s, void *arg) {
-  (void)arg;
+static bool is_node_0_alone(hs *s, void *) {
   return s->n[0].hub->members.others == 0;
 }
 
-static void a_crashed_child_releases_its_row_to_a_waiting_holder(void **state) {
-  (void)state;
+static void a_crashed_child_releases_its_row_to_a_waiting_holder(void **) {
   hs *s = move_until("cold_swap handover=true", PH_FACT_RUNNING);
   ph_pin pin;
   hs_ms(s, 2000);

@@ -15,19 +15,15 @@ static size_t half(void *self) {
   return (n + 1) / 2;
 }
 
-static size_t all_nodes(void *self) {
-  (void)self;
+static size_t all_nodes(void *) {
   return SIZE_MAX;
 }
 
-static bool one_active(void *self) {
-  (void)self;
+static bool one_active(void *) {
   return true;
 }
 
-static bool signals(void *self, bool active) {
-  (void)self;
-  (void)active;
+static bool signals(void *, bool) {
   return false;
 }
 
@@ -71,14 +67,12 @@ static void active_ones_leave(const char *redundancy, int instances) {
   }
 }
 
-static void standbys_read_nothing_that_comes_back(void **state) {
-  (void)state;
+static void standbys_read_nothing_that_comes_back(void **) {
   active_ones_leave(CT_ACTIVE_PASSIVE, 2);
 }
 
 /* The node that is to have them starts nothing for now. */
-static void active_ones_leave_for_a_full_queue(void **state) {
-  (void)state;
+static void active_ones_leave_for_a_full_queue(void **) {
   for (uint64_t seed = 1; seed < 9; seed++) {
     hs *s = ct_new(800 + seed, seed % 2);
     uint32_t seq = 0;
@@ -98,8 +92,7 @@ static void active_ones_leave_for_a_full_queue(void **state) {
 }
 
 /* The next active one may be about to leave itself. */
-static void several_leave_at_once(void **state) {
-  (void)state;
+static void several_leave_at_once(void **) {
   for (uint64_t seed = 1; seed < 40; seed++) {
     hs *s = ct_new(600 + seed, seed % 2);
     uint32_t seq = 0;
@@ -121,10 +114,8 @@ static void several_leave_at_once(void **state) {
 }
 
 /* The strategy names the last node by name as the active one. */
-static size_t last_node(void *self, ph_hub *h, const ph_row *r, size_t n,
-                        const ph_nodeent *const *at) {
+static size_t last_node(void *, ph_hub *, const ph_row *, size_t n, const ph_nodeent *const *at) {
   size_t last = 0;
-  (void)self, (void)h, (void)r;
   for (size_t i = 1; i < n; i++)
     if (strcmp(at[i]->name, at[last]->name) > 0) last = i;
   return last;
@@ -147,8 +138,7 @@ static bool all_active(hs *s, int at) {
   return n == CT_KIDS;
 }
 
-static void a_role_takes_its_state_along(void **state) {
-  (void)state;
+static void a_role_takes_its_state_along(void **) {
   for (uint64_t seed = 1; seed < 20; seed++) {
     hs *s = ct_new(700 + seed, seed % 2);
     uint32_t seq = 0;
@@ -169,15 +159,13 @@ static void a_role_takes_its_state_along(void **state) {
   }
 }
 
-static void the_active_one_stays_when_one_is_enough(void **state) {
-  (void)state;
+static void the_active_one_stays_when_one_is_enough(void **) {
   active_ones_leave("halves", 1);
 }
 
 /* The last node without replication leaves: the others begin standbys, and take its children over.
  */
-static void children_keep_their_state_as_they_get_standbys(void **state) {
-  (void)state;
+static void children_keep_their_state_as_they_get_standbys(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = ct_new(400 + seed, seed % 2);
     uint32_t seq = 0;
@@ -227,8 +215,7 @@ static void refused(bool hot, const char *redundancy, int instances) {
 }
 
 /* A hot one goes on all the time, a cold one begins again with its state. */
-static void where_a_start_fails_the_child_stays(void **state) {
-  (void)state;
+static void where_a_start_fails_the_child_stays(void **) {
   for (int hot = 0; hot < 2; hot++) {
     refused(hot, "singularity", 1);
     refused(hot, CT_ACTIVE_PASSIVE, 2);
@@ -267,8 +254,7 @@ static void starts_wait(hs *s, bool wait) {
 
 /* Active instances crash, and their nodes have started them again before they hear that a standby
  * is about to take over. What either instance hears counts in the end. */
-static void after_a_crash_one_acts_at_a_time(void **state) {
-  (void)state;
+static void after_a_crash_one_acts_at_a_time(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(9); seed++) {
     hs *s = ct_new(1000 + seed, true);
     hs_strategy(s, PH_REDUNDANCY, CT_ACTIVE_PASSIVE);
@@ -303,15 +289,13 @@ static int unreached(hs *s) {
   return n;
 }
 
-static bool one_comes(hs *s, void *arg) {
-  (void)arg;
+static bool one_comes(hs *s, void *) {
   return s->n[0].hub->view.meeting;
 }
 
 /* A node has greeted the others, and is busy for 20 s. Active instances crash, and children start.
  * Calls wait for 5 s at most. */
-static void who_joins_holds_up_no_role(void **state) {
-  (void)state;
+static void who_joins_holds_up_no_role(void **) {
   for (uint64_t seed = 1; seed < 4; seed++) {
     hs *s = ct_new(1100 + seed, seed % 2);
     hs_strategy(s, PH_REDUNDANCY, CT_ACTIVE_PASSIVE);
@@ -328,15 +312,13 @@ static void who_joins_holds_up_no_role(void **state) {
   }
 }
 
-static bool one_holds(hs *s, void *arg) {
-  (void)arg;
+static bool one_holds(hs *s, void *) {
   return !ph_list_empty(&s->n[1].hub->moves.holding);
 }
 
 /* Instances are about to move without a state. Node 2 is far away, and busy for 20 s before it has
  * heard of that. */
-static void a_move_that_is_called_off_costs_no_role(void **state) {
-  (void)state;
+static void a_move_that_is_called_off_costs_no_role(void **) {
   for (uint64_t seed = 1; seed < 4; seed++) {
     hs *s = ct_new(1200 + seed, false);
     hs_strategy(s, PH_MIGRATION, "cold_swap");
@@ -368,8 +350,7 @@ static int ending(hs *s) { /* that have left their node */
 }
 
 /* They ignore that they are to end. */
-static void the_next_one_waits_for_no_slow_end(void **state) {
-  (void)state;
+static void the_next_one_waits_for_no_slow_end(void **) {
   hs *s = hs_new(1300);
   hs_strategy(s, PH_REDUNDANCY, CT_ACTIVE_PASSIVE);
   hs_form(s, 3);
@@ -430,15 +411,13 @@ static void holders_merge(bool hot, int sides, const char *redundancy, int insta
   }
 }
 
-static bool sees_all(hs *s, void *arg) {
-  (void)arg;
+static bool sees_all(hs *s, void *) {
   return s->n[0].hub->members.others == 3 && s->n[1].hub->members.others == 3;
 }
 
 /* Node 3 is about to run children that have ended on the nodes 0 and 1, when these meet node 2
  * again, which has instances of its own. */
-static void messages_follow_a_child_that_moves_during_a_heal(void **state) {
-  (void)state;
+static void messages_follow_a_child_that_moves_during_a_heal(void **) {
   for (uint64_t seed = 1; seed < 10; seed++) {
     hs *s = ct_new(900 + seed, false);
     uint32_t seq = 0;
@@ -479,8 +458,7 @@ static hs *three_instances(uint64_t seed) {
 
 /* Two of three were active, on both sides of a cut, and give way at once: neither can take the
  * other's state. */
-static void one_that_runs_is_next(void **state) {
-  (void)state;
+static void one_that_runs_is_next(void **) {
   hs *s = three_instances(800);
   int looked = 0;
   for (int id = 0; id < CT_KIDS; id++) {
@@ -500,8 +478,7 @@ static void one_that_runs_is_next(void **state) {
 }
 
 /* Node 1 gives its state to node 0, and node 2 comes back from a cut, where it was active, too. */
-static void an_heir_that_steps_back_hands_its_state_on(void **state) {
-  (void)state;
+static void an_heir_that_steps_back_hands_its_state_on(void **) {
   static const uint8_t none[] = {0x93, 0, 0, 0};
   hs *s = three_instances(801);
   int stepped_back = 0;
@@ -524,8 +501,7 @@ static void an_heir_that_steps_back_hands_its_state_on(void **state) {
   hs_free(s);
 }
 
-static void after_a_heal_two_states_become_one(void **state) {
-  (void)state;
+static void after_a_heal_two_states_become_one(void **) {
   for (int hot = 0; hot < 2; hot++) {
     holders_merge(hot, 2, "singularity", 1);
     holders_merge(hot, 3, CT_ONE_ACTIVE, 1);
@@ -533,16 +509,14 @@ static void after_a_heal_two_states_become_one(void **state) {
   }
 }
 
-static bool hands(hs *s, void *arg) {
+static bool hands(hs *s, void *) {
   const ph_list *moves = &s->n[1].hub->moves.all;
-  (void)arg;
   return !ph_list_empty(moves) &&
          PH_CONTAINER(moves->next, ph_move, all)->step == PH_AWAITS_PREPARED;
 }
 
 /* The node whose instances stay is busy, and answers late. */
-static void a_state_that_is_taken_late_counts_once(void **state) {
-  (void)state;
+static void a_state_that_is_taken_late_counts_once(void **) {
   hs *s = ct_world(9, 2, true);
   cut_all(s, true);
   hs_ms(s, 60000);
@@ -556,8 +530,7 @@ static void a_state_that_is_taken_late_counts_once(void **state) {
   hs_free(s);
 }
 
-static void holders_without_a_state_merge(void **state) {
-  (void)state;
+static void holders_without_a_state_merge(void **) {
   ct.stateless = true;
   hs *s = ct_world(10, 2, true);
   cut_all(s, true);
@@ -597,8 +570,7 @@ static void leave_beside_stall(hs *s, uint64_t after_ms, uint64_t stall_ms) {
 }
 
 /* After 35 s the processes have ended, and only their states wait. */
-static void a_leaver_waits_for_a_starting_standby_that_stalls(void **state) {
-  (void)state;
+static void a_leaver_waits_for_a_starting_standby_that_stalls(void **) {
   for (int hot = 0; hot < 2; hot++)
     for (int starts_fail = 0; starts_fail < 2; starts_fail++) {
       leave_beside_stall(without_running_standbys(hot, starts_fail), 0, 5000);
@@ -607,8 +579,7 @@ static void a_leaver_waits_for_a_starting_standby_that_stalls(void **state) {
     }
 }
 
-static void a_stalled_standby_delays_a_leaver_only_until_its_deadline(void **state) {
-  (void)state;
+static void a_stalled_standby_delays_a_leaver_only_until_its_deadline(void **) {
   hs *s = without_running_standbys(true, false);
   s->n[0].hub->cfg.shutdown_timeout = 8000;
   hs_away(s, 1, 20000);
@@ -621,8 +592,7 @@ static void a_stalled_standby_delays_a_leaver_only_until_its_deadline(void **sta
 }
 
 /* The standbys have failed for so long that their next start would come after the deadline. */
-static void a_leaver_does_not_wait_out_the_delay_of_a_failed_standby(void **state) {
-  (void)state;
+static void a_leaver_does_not_wait_out_the_delay_of_a_failed_standby(void **) {
   for (int hot = 0; hot < 2; hot++)
     for (uint64_t fails_for_ms = 0; fails_for_ms <= 2500; fails_for_ms += 2500) {
       hs *s = without_running_standbys(hot, true);

@@ -22,8 +22,7 @@ static bool here(hs *s, int host, int id) {
   return s->live[host][id];
 }
 
-static void a_child_past_its_own_limit_waits_alone(void **state) {
-  (void)state;
+static void a_child_past_its_own_limit_waits_alone(void **) {
   hs *s = world(1, false, 100);
   crash(s, 0, 4);
   assert_int_equal(s->runs[0], 0);
@@ -33,8 +32,7 @@ static void a_child_past_its_own_limit_waits_alone(void **state) {
   hs_free(s);
 }
 
-static void a_child_past_the_supervisors_limit_waits_alone(void **state) {
-  (void)state;
+static void a_child_past_the_supervisors_limit_waits_alone(void **) {
   hs *s = world(1, false, 5);
   for (int i = 0; i < 6; i++) crash(s, i, 1);
   for (int i = 0; i < 5; i++) assert_int_equal(s->runs[i], 1);
@@ -49,8 +47,7 @@ static void a_child_past_the_supervisors_limit_waits_alone(void **state) {
   hs_free(s);
 }
 
-static void restart_all_starts_all_of_that_node_again(void **state) {
-  (void)state;
+static void restart_all_starts_all_of_that_node_again(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = world(nodes, true, 5);
     int id = 0, host = 0;
@@ -69,26 +66,21 @@ static void restart_all_starts_all_of_that_node_again(void **state) {
   }
 }
 
-static size_t all_wait(void *ctx, ph_hub *h) {
-  (void)ctx;
+static size_t all_wait(void *, ph_hub *h) {
   return h->children.starting;
 }
 
-static void no_answer(ph_route *r, int err, ph_pid pid) {
-  (void)r, (void)err, (void)pid;
-}
+static void no_answer(ph_route *, int, ph_pid) {}
 
 static bool has_run(hs *s, void *arg) {
   return s->runs[*(int *)arg] > 0;
 }
 
-static bool all_begun(hs *s, void *arg) {
-  (void)arg;
+static bool all_begun(hs *s, void *) {
   return s->n[0].hub->children.starting == 10;
 }
 
-static void starts_that_wait_for_a_child_do_not_count(void **state) {
-  (void)state;
+static void starts_that_wait_for_a_child_do_not_count(void **) {
   for (int called = 0; called < 2; called++) {
     hs *s = world(1, false, 100);
     ph_hub *h = s->n[0].hub;
@@ -117,8 +109,7 @@ static void starts_that_wait_for_a_child_do_not_count(void **state) {
 }
 
 /* A start function has asked for more children than are looked at at once. */
-static void many_children_that_are_waited_for_begin(void **state) {
-  (void)state;
+static void many_children_that_are_waited_for_begin(void **) {
   enum { MANY = 15000 };
   hs *s = world(1, false, 100);
   ph_hub *h = s->n[0].hub;
@@ -144,8 +135,7 @@ static void many_children_that_are_waited_for_begin(void **state) {
   hs_free(s);
 }
 
-static void a_child_for_which_a_message_waits_overtakes_the_queue(void **state) {
-  (void)state;
+static void a_child_for_which_a_message_waits_overtakes_the_queue(void **) {
   enum { FIRST = 60, SLOW = 60 };
   for (int sender = 0; sender < 2; sender++) {
     hs *s = world(2, false, 100);

@@ -43,8 +43,7 @@ static bool is_end_justified(const ph_linger_inputs *in, ph_linger_outcome outco
          keeps_register == in->has_successor;
 }
 
-static void only_an_ended_child_that_can_write_ends_its_start(void **state) {
-  (void)state;
+static void only_an_ended_child_that_can_write_ends_its_start(void **) {
   check_all(is_end_justified);
 }
 
@@ -61,8 +60,7 @@ static bool spares_other_owners(const ph_linger_inputs *in, ph_linger_outcome ou
   return !in->has_other_holder && !may_have_arrived;
 }
 
-static void an_end_never_hits_a_child_that_another_node_may_own(void **state) {
-  (void)state;
+static void an_end_never_hits_a_child_that_another_node_may_own(void **) {
   check_all(spares_other_owners);
 }
 
@@ -73,8 +71,7 @@ static bool respects_partition(const ph_linger_inputs *in, ph_linger_outcome out
   return ends_start(outcome) && in->is_exclusive && !in->is_blocked && may_use_row;
 }
 
-static void without_a_quorum_only_an_end_in_a_database_stays(void **state) {
-  (void)state;
+static void without_a_quorum_only_an_end_in_a_database_stays(void **) {
   check_all(respects_partition);
 }
 
@@ -89,8 +86,7 @@ static bool commits_end(const ph_linger_inputs *in, ph_linger_outcome outcome) {
   return !is_owner || ends_start(outcome);
 }
 
-static void the_owner_never_forgets_an_end(void **state) {
-  (void)state;
+static void the_owner_never_forgets_an_end(void **) {
   check_all(commits_end);
 }
 
@@ -104,8 +100,7 @@ static bool waits_when_useful(const ph_linger_inputs *in, ph_linger_outcome outc
   return (outcome == PH_LINGER_WAITS) == has_reason;
 }
 
-static void a_child_waits_exactly_for_what_can_still_happen(void **state) {
-  (void)state;
+static void a_child_waits_exactly_for_what_can_still_happen(void **) {
   check_all(waits_when_useful);
 }
 

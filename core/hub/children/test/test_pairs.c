@@ -24,8 +24,7 @@ static uint64_t seed(void) {
   return variable("PHUB_SPEC_SEED", PH_RELEASE);
 }
 
-static void name_aborted_history(int signal_number) {
-  (void)signal_number;
+static void name_aborted_history(int) {
   (void)!write(STDERR_FILENO, current, strlen(current));
   (void)!write(STDERR_FILENO, "\n", 1);
 }
@@ -119,8 +118,7 @@ static void conclude(void) {
   assert_int_equal(failed, 0);
 }
 
-static void sampled_histories_keep_the_rules(void **state) {
-  (void)state;
+static void sampled_histories_keep_the_rules(void **) {
   te random;
   te_init(&random, seed());
   for (int config = 0; config < PAIRS_CONFIGS; config++) {
@@ -131,15 +129,13 @@ static void sampled_histories_keep_the_rules(void **state) {
   conclude();
 }
 
-static void all_pairs_of_one_configuration_keep_the_rules(void **state) {
-  (void)state;
+static void all_pairs_of_one_configuration_keep_the_rules(void **) {
   play_extensions((pairs_plan){.config = (int)(variable("ALL_PAIRS", 0) % PAIRS_CONFIGS)});
   conclude();
 }
 
 /* The first event comes at each point, because a change of the code shifts the points. */
-static void a_new_spec_waits_for_the_claim_of_a_moved_child(void **state) {
-  (void)state;
+static void a_new_spec_waits_for_the_claim_of_a_moved_child(void **) {
   enum { HOT_TRANSIENT_IN_DATABASE = 26 };
   const char *const firsts[] = {"first_save", "slow_finish"};
   int points = play(&(pairs_plan){.config = HOT_TRANSIENT_IN_DATABASE}).points;
@@ -152,8 +148,7 @@ static void a_new_spec_waits_for_the_claim_of_a_moved_child(void **state) {
   conclude();
 }
 
-static void a_first_save_does_not_outlast_a_hot_move(void **state) {
-  (void)state;
+static void a_first_save_does_not_outlast_a_hot_move(void **) {
   enum { HOT_WITH_INFINITE_SHUTDOWN = 18 };
   int points = play(&(pairs_plan){.config = HOT_WITH_INFINITE_SHUTDOWN}).points;
   for (int point = 0; point <= points; point++)
@@ -163,8 +158,7 @@ static void a_first_save_does_not_outlast_a_hot_move(void **state) {
   conclude();
 }
 
-static void a_child_that_has_saved_moves_on_cold_before_its_claim(void **state) {
-  (void)state;
+static void a_child_that_has_saved_moves_on_cold_before_its_claim(void **) {
   enum { HOT_HANDOVER_IN_DATABASE = 11 };
   pairs_plan plan = {
       .config = HOT_HANDOVER_IN_DATABASE, .count = 1, .steps = {{event_named("first_save"), 0}}};
@@ -191,27 +185,23 @@ static void play_everywhere(int config, const char *first, const char *second) {
   }
 }
 
-static void a_first_save_calls_a_hot_move_off(void **state) {
-  (void)state;
+static void a_first_save_calls_a_hot_move_off(void **) {
   enum { HOT_HANDOVER_PERMANENT = 3 };
   play_everywhere(HOT_HANDOVER_PERMANENT, "first_save", "finish");
   conclude();
 }
 
-static void a_child_that_crashes_after_its_first_save_has_ended(void **state) {
-  (void)state;
+static void a_child_that_crashes_after_its_first_save_has_ended(void **) {
   play_everywhere(HOT_TEMPORARY, "first_save", "crash");
   conclude();
 }
 
-static void a_replaced_instance_claims_no_register(void **state) {
-  (void)state;
+static void a_replaced_instance_claims_no_register(void **) {
   play_everywhere(HOT_TEMPORARY, "held_save", "crash");
   conclude();
 }
 
-static void the_given_history_keeps_the_rules(void **state) {
-  (void)state;
+static void the_given_history_keeps_the_rules(void **) {
   replay(getenv("HISTORY"));
   conclude();
 }

@@ -1,8 +1,7 @@
 /* How soon a child that ends again and again is started again. */
 #include "hub/test/hubsim.h"
 
-static bool runs(hs *s, void *arg) {
-  (void)arg;
+static bool runs(hs *s, void *) {
   return s->runs[0] == 1;
 }
 
@@ -17,8 +16,7 @@ static void pauses(hs *s, uint64_t *out, int n) {
   }
 }
 
-static void pauses_only_grow(void **state) {
-  (void)state;
+static void pauses_only_grow(void **) {
   enum { N = 12 };
   uint64_t at[N];
   hs *s = hs_world(1, 1);

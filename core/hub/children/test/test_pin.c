@@ -18,8 +18,7 @@ static void on_done(ph_pin *p) {
   if (p->why) snprintf(x->why, sizeof x->why, "%.*s", (int)p->why->len - 1, p->why->data + 1);
 }
 
-static bool is_done(hs *s, void *x) {
-  (void)s;
+static bool is_done(hs *, void *x) {
   return ((pin *)x)->done;
 }
 
@@ -85,15 +84,13 @@ static void goes_there_and_stays(const char *migration) {
   hs_free(s);
 }
 
-static void a_child_goes_to_the_chosen_node_and_stays(void **state) {
-  (void)state;
+static void a_child_goes_to_the_chosen_node_and_stays(void **) {
   goes_there_and_stays("cold_swap");
   goes_there_and_stays("cold_swap handover=true");
   goes_there_and_stays("hot_swap handover=true");
 }
 
-static void the_last_choice_counts(void **state) {
-  (void)state;
+static void the_last_choice_counts(void **) {
   hs *s = world("cold_swap");
   int home = home_of(s, 1), first = (home + 1) % 3, second = (home + 2) % 3;
   assert_int_equal(give(s, 0, 1, first), 0);
@@ -109,8 +106,7 @@ static void the_last_choice_counts(void **state) {
 }
 
 /* Each chosen node has the child only for a moment, while the other choice is the later one. */
-static void two_choices_at_once_move_the_child_twice_at_most(void **state) {
-  (void)state;
+static void two_choices_at_once_move_the_child_twice_at_most(void **) {
   for (uint64_t gap = 0; gap < 60; gap += 3) {
     hs *s = world("cold_swap");
     pin first, second;
@@ -128,12 +124,9 @@ static void two_choices_at_once_move_the_child_twice_at_most(void **state) {
   }
 }
 
-static void ignore(ph_drain *d) {
-  (void)d;
-}
+static void ignore(ph_drain *) {}
 
-static void the_choice_ends_with_a_drain_and_with_the_start(void **state) {
-  (void)state;
+static void the_choice_ends_with_a_drain_and_with_the_start(void **) {
   hs *s = world("cold_swap");
   int home = home_of(s, 2), to = elsewhere(s, 2);
   assert_int_equal(give(s, 0, 2, to), 0);
@@ -150,8 +143,7 @@ static void the_choice_ends_with_a_drain_and_with_the_start(void **state) {
   hs_free(s);
 }
 
-static void an_error_leaves_the_child_where_it_was(void **state) {
-  (void)state;
+static void an_error_leaves_the_child_where_it_was(void **) {
   hs *s = world("hot_swap handover=true");
   int home = home_of(s, 5), to = elsewhere(s, 5);
   pin x;
@@ -222,8 +214,7 @@ static int maybe_pin(hs *s, bool pins) {
   return pins ? node : NOWHERE;
 }
 
-static void a_failed_start_brings_the_child_back(void **state) {
-  (void)state;
+static void a_failed_start_brings_the_child_back(void **) {
   for (uint64_t seed = 0; seed < 24; seed++) {
     hs *s = world_of_one_child(seed);
     int pinned = maybe_pin(s, seed / 6 % 2), before = node_of_child(s), to = (before + 1) % NODES;
@@ -235,8 +226,7 @@ static void a_failed_start_brings_the_child_back(void **state) {
 }
 
 /* The time ends before, during and just after the move. */
-static void a_timeout_leaves_the_place_and_the_pin(void **state) {
-  (void)state;
+static void a_timeout_leaves_the_place_and_the_pin(void **) {
   int timeouts = 0, successes = 0;
   for (uint64_t seed = 0; seed < 12 * 16; seed++) {
     hs *s = world_of_one_child(seed);
@@ -254,8 +244,7 @@ static void a_timeout_leaves_the_place_and_the_pin(void **state) {
   assert_true(timeouts > 0 && successes > 0);
 }
 
-static void a_failed_repetition_keeps_the_pin(void **state) {
-  (void)state;
+static void a_failed_repetition_keeps_the_pin(void **) {
   hs *s = world_of_one_child(0);
   int pinned = maybe_pin(s, true);
   pin x;
@@ -270,8 +259,7 @@ static void a_failed_repetition_keeps_the_pin(void **state) {
   hs_free(s);
 }
 
-static void a_request_ends_with_the_hub_that_has_made_it(void **state) {
-  (void)state;
+static void a_request_ends_with_the_hub_that_has_made_it(void **) {
   hs *s = world_of_one_child(0);
   int before = node_of_child(s), to = (before + 1) % NODES, by = (before + 2) % NODES;
   pin x;
@@ -286,8 +274,7 @@ static void a_request_ends_with_the_hub_that_has_made_it(void **state) {
   hs_free(s);
 }
 
-static void some_strategies_have_no_place_for_it(void **state) {
-  (void)state;
+static void some_strategies_have_no_place_for_it(void **) {
   static const int at[] = {0};
   hs *s = hs_new(12);
   hs_strategy(s, PH_DISTRIBUTION, "guided");

@@ -34,16 +34,14 @@ static void until_it_is_let_go(const char *migration) {
   hs_free(s);
 }
 
-static void a_child_that_stays_moves_when_it_is_let_go_or_patience_ends(void **state) {
-  (void)state;
+static void a_child_that_stays_moves_when_it_is_let_go_or_patience_ends(void **) {
   until_it_is_let_go("cold_swap max_defer_time=30000");
   until_it_is_let_go("cold_swap handover=true max_defer_time=30000");
   until_it_is_let_go("hot_swap max_defer_time=30000");
   until_it_is_let_go("hot_swap handover=true max_defer_time=30000");
 }
 
-static bool some_hold(hs *s, void *arg) {
-  (void)arg;
+static bool some_hold(hs *s, void *) {
   return !ph_list_empty(&s->n[1].hub->moves.holding);
 }
 
@@ -64,16 +62,14 @@ static void a_move_that_has_begun_is_called_off(const char *migration) {
   hs_free(s);
 }
 
-static void a_child_that_is_about_to_go_can_still_stay(void **state) {
-  (void)state;
+static void a_child_that_is_about_to_go_can_still_stay(void **) {
   a_move_that_has_begun_is_called_off("cold_swap");
   a_move_that_has_begun_is_called_off("cold_swap handover=true");
   a_move_that_has_begun_is_called_off("hot_swap handover=true");
 }
 
 /* It is needed there no longer, so its next move has all of the patience again. */
-static void patience_begins_anew_with_each_move(void **state) {
-  (void)state;
+static void patience_begins_anew_with_each_move(void **) {
   hs *s = with_newcomer("cold_swap max_defer_time=30000");
   hs_crash(s, 2);
   hs_ms(s, PATIENCE);
@@ -85,8 +81,7 @@ static void patience_begins_anew_with_each_move(void **state) {
   hs_free(s);
 }
 
-static void a_node_that_leaves_asks_nobody(void **state) {
-  (void)state;
+static void a_node_that_leaves_asks_nobody(void **) {
   hs *s = hs_world(9, 3);
   hs_start_all(s, 0, 0, KIDS, "ok");
   all_stay(s, 1, true);
@@ -103,8 +98,7 @@ static void cut_in_halves(hs *s, bool cut) {
 }
 
 /* Each side of a partition has a full set of replicas. */
-static void surplus_temporary_replicas_end_after_a_partition(void **state) {
-  (void)state;
+static void surplus_temporary_replicas_end_after_a_partition(void **) {
   hs *s = hs_new(10);
   hs_op o;
   hs_strategy(s, PH_REDUNDANCY, "replication replication_factor=2");

@@ -49,16 +49,14 @@ static void busy(const char *migration, ph_move_step step) {
   hs_free(s);
 }
 
-static void a_busy_node_holds_up_no_child_that_is_to_move(void **state) {
-  (void)state;
+static void a_busy_node_holds_up_no_child_that_is_to_move(void **) {
   busy("cold_swap", PH_AWAITS_BARRIER);
   busy("cold_swap handover=true", PH_AWAITS_BARRIER);
   busy("hot_swap handover=true", PH_AWAITS_BARRIER);
 }
 
 /* Node 2 is late to hear of the moves, and then the new place is busy. */
-static void children_that_cannot_move_work_on_within_retention(void **state) {
-  (void)state;
+static void children_that_cannot_move_work_on_within_retention(void **) {
   hs *s = hs_new(4);
   hs_strategy(s, PH_MIGRATION, "hot_swap handover=true retention=3000");
   hs_form(s, 3);
@@ -75,8 +73,7 @@ static void children_that_cannot_move_work_on_within_retention(void **state) {
   hs_free(s);
 }
 
-static bool pause_begins(hs *s, void *arg) {
-  (void)arg;
+static bool pause_begins(hs *s, void *) {
   return ph__fence_waits(&s->n[OLD].hub->moves.after);
 }
 
@@ -86,8 +83,7 @@ static void isolate(hs *s, int node, bool cut) {
 }
 
 /* A strategy of the host's asks for moves while an unreachable member holds them up. */
-static void no_strategy_moves_a_child_while_moves_pause(void **state) {
-  (void)state;
+static void no_strategy_moves_a_child_while_moves_pause(void **) {
   int to_go = 0;
   hs *s = hs_new(3);
   hs_strategy(s, PH_MIGRATION, "cold_swap");
@@ -115,8 +111,7 @@ static void no_strategy_moves_a_child_while_moves_pause(void **state) {
   hs_free(s);
 }
 
-static void a_busy_node_holds_up_no_child_that_has_moved(void **state) {
-  (void)state;
+static void a_busy_node_holds_up_no_child_that_has_moved(void **) {
   busy("hot_swap handover=true", PH_AWAITS_TAKEN);
 }
 
@@ -144,8 +139,7 @@ static void slow(const char *migration) {
   hs_free(s);
 }
 
-static void a_node_that_is_busy_again_and_again_stops_no_moves(void **state) {
-  (void)state;
+static void a_node_that_is_busy_again_and_again_stops_no_moves(void **) {
   slow("cold_swap");
   slow("cold_swap handover=true");
   slow("hot_swap handover=true");
@@ -163,8 +157,7 @@ static void on_done(ph_route *r, int err, ph_pid pid) {
 }
 
 /* Callers at the old place wait as the child moves. Another node is busy when it has moved. */
-static void who_waits_at_the_old_place_reaches_the_new_one(void **state) {
-  (void)state;
+static void who_waits_at_the_old_place_reaches_the_new_one(void **) {
   hs *s = hs_new(3);
   call calls[KIDS] = {0};
   hs_strategy(s, PH_MIGRATION, "hot_swap handover=true");
@@ -192,8 +185,7 @@ static void who_waits_at_the_old_place_reaches_the_new_one(void **state) {
   hs_free(s);
 }
 
-static bool has_left(hs *s, void *arg) {
-  (void)arg;
+static bool has_left(hs *s, void *) {
   return s->n[OLD].stopped;
 }
 
@@ -206,8 +198,7 @@ static void kill_there(hs *s, int from, int most) {
 }
 
 /* One fails too often, so all there start again. Until they have ended, their new place goes. */
-static void children_that_start_again_with_others_move_no_more(void **state) {
-  (void)state;
+static void children_that_start_again_with_others_move_no_more(void **) {
   hs *s = hs_new(1);
   s->config.restart_all = true;
   s->config.max_restarts = 0;
@@ -237,8 +228,7 @@ static void hang(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spec
 }
 
 /* Their new place has refused them. Then they crash, and their node leaves. */
-static void a_leaver_waits_for_no_start_of_a_child_that_could_not_move(void **state) {
-  (void)state;
+static void a_leaver_waits_for_no_start_of_a_child_that_could_not_move(void **) {
   hs *s = hs_new(2);
   s->config.shutdown_timeout = 600000;
   hs_strategy(s, PH_MIGRATION, "hot_swap");
@@ -262,8 +252,7 @@ static void a_leaver_waits_for_no_start_of_a_child_that_could_not_move(void **st
 
 static uint64_t heard;
 
-static void count_heard(void *ctx, hs_kid *k, const ph_bytes *ended) {
-  (void)ctx;
+static void count_heard(void *, hs_kid *k, const ph_bytes *ended) {
   if (!ended) k->heard = heard; /* what an instance begins with; ALTER adds to it */
 }
 
@@ -297,24 +286,21 @@ static void expect_states(hs *s) {
   hs_free(s);
 }
 
-static void a_state_goes_where_its_child_can_start(void **state) {
-  (void)state;
+static void a_state_goes_where_its_child_can_start(void **) {
   hs *s = begins_again(5);
   s->n[2].refuses = 0;
   hs_ms(s, 60000);
   expect_states(s);
 }
 
-static void a_state_goes_on_when_its_new_place_has_gone(void **state) {
-  (void)state;
+static void a_state_goes_on_when_its_new_place_has_gone(void **) {
   hs *s = begins_again(6);
   hs_crash(s, 2);
   hs_ms(s, 60000);
   expect_states(s);
 }
 
-static void a_state_leaves_with_its_node(void **state) {
-  (void)state;
+static void a_state_leaves_with_its_node(void **) {
   hs *s = begins_again(7);
   s->n[2].refuses = 0;
   hs_leave(s, OLD);
@@ -323,8 +309,7 @@ static void a_state_leaves_with_its_node(void **state) {
 }
 
 /* No other node may have them: the one that was getting their state dies. */
-static void a_leaver_keeps_no_state_that_nobody_can_have(void **state) {
-  (void)state;
+static void a_leaver_keeps_no_state_that_nobody_can_have(void **) {
   hs *s = hs_new(4);
   s->config.shutdown_timeout = 600000;
   hs_strategy(s, PH_DISTRIBUTION, "guided");
@@ -341,8 +326,7 @@ static void a_leaver_keeps_no_state_that_nobody_can_have(void **state) {
 
 /* After a cut in three parts two instances give way to a third one, and the view changes meanwhile.
  */
-static void a_state_that_comes_again_counts_once(void **state) {
-  (void)state;
+static void a_state_that_comes_again_counts_once(void **) {
   static const uint8_t one[] = {1};
   hs *s = hs_new(8);
   hs_form(s, 3);
@@ -360,8 +344,7 @@ static void a_state_that_comes_again_counts_once(void **state) {
 }
 
 /* Its node asks the others when no message can come for it any more, and the question is lost. */
-static void an_instance_that_has_ended_is_forgotten(void **state) {
-  (void)state;
+static void an_instance_that_has_ended_is_forgotten(void **) {
   hs *s = hs_new(9);
   hs_form(s, 2);
   hs_start_all(s, 0, 0, KIDS, "ok");
@@ -397,15 +380,13 @@ static void leaves_for_a_full_queue(const char *migration) {
   expect_states(s);
 }
 
-static void no_leaver_waits_for_a_full_queue(void **state) {
-  (void)state;
+static void no_leaver_waits_for_a_full_queue(void **) {
   leaves_for_a_full_queue("hot_swap handover=true");
   leaves_for_a_full_queue("cold_swap handover=true");
 }
 
 /* They wait there as another node joins, and belong to that one from then on. */
-static void a_state_that_waits_follows_its_child(void **state) {
-  (void)state;
+static void a_state_that_waits_follows_its_child(void **) {
   hs *s = with_states(10, "cold_swap handover=true");
   s->n[0].hub->cfg.max_concurrent_starts = 0;
   hs_leave(s, OLD);
@@ -418,8 +399,7 @@ static void a_state_that_waits_follows_its_child(void **state) {
   expect_states(s);
 }
 
-static void no_leaver_waits_for_a_place_that_fails(void **state) {
-  (void)state;
+static void no_leaver_waits_for_a_place_that_fails(void **) {
   hs *s = hs_new(9);
   s->config.shutdown_timeout = 600000;
   hs_strategy(s, PH_MIGRATION, "hot_swap handover=true");
@@ -434,8 +414,7 @@ static void no_leaver_waits_for_a_place_that_fails(void **state) {
 }
 
 /* Whatever fails for that otherwise, a leaver's children have to go. */
-static void a_leaver_needs_no_time_for_moves(void **state) {
-  (void)state;
+static void a_leaver_needs_no_time_for_moves(void **) {
   hs *s = with_states(11, "hot_swap handover=true retention=0");
   hs_leave(s, OLD);
   assert_true(hs_until(s, has_left, NULL, 5000));
@@ -444,8 +423,7 @@ static void a_leaver_needs_no_time_for_moves(void **state) {
 }
 
 /* The old instances and the new ones fail before the latter have taken over. */
-static void a_leaver_keeps_no_child_that_has_ended(void **state) {
-  (void)state;
+static void a_leaver_keeps_no_child_that_has_ended(void **) {
   hs *s = hs_new(12);
   s->config.shutdown_timeout = 600000;
   hs_strategy(s, PH_MIGRATION, "hot_swap");
@@ -463,18 +441,15 @@ static void a_leaver_keeps_no_child_that_has_ended(void **state) {
 
 static int restarts;
 
-static void event(void *ctx, ph_hub *h, uint32_t type, const uint8_t *data, size_t len) {
-  (void)ctx, (void)h, (void)data, (void)len;
+static void event(void *, ph_hub *, uint32_t type, const uint8_t *, size_t) {
   restarts += type == PH_E_PID_UPDATE;
 }
 
-static bool one_holds(hs *s, void *arg) {
-  (void)arg;
+static bool one_holds(hs *s, void *) {
   return !ph_list_empty(&s->n[OLD].hub->moves.holding);
 }
 
-static void a_move_that_is_called_off_is_no_restart(void **state) {
-  (void)state;
+static void a_move_that_is_called_off_is_no_restart(void **) {
   hs *s = hs_new(3);
   hs_form(s, 2);
   hs_start_all(s, 0, 0, KIDS, "ok");

@@ -32,8 +32,7 @@ bool ph__budget_is_negligible(const ph_hub *h, uint64_t bytes) {
   return bytes <= ph__budget_bytes(h) / NEGLIGIBLE_SHARE;
 }
 
-static void on_stored(ph_hub *h, ph_fence *f) {
-  (void)f;
+static void on_stored(ph_hub *h, ph_fence *) {
   h->durable.scheduler.disk_bytes = 0;
   ph__kick(h);
 }

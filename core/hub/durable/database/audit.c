@@ -41,15 +41,13 @@ void ph__audit_note_write(ph_hub *h, int64_t kind, int outcome) {
 
 /* ---- The unaccepted losses */
 
-static int take_losses(ph_hub *h, ph_query *q, const ph_db_row *row) {
-  (void)q;
+static int take_losses(ph_hub *h, ph_query *, const ph_db_row *row) {
   h->session->audit.losses = (size_t)row->x;
   h->session->audit.last_loss = row->y;
   return 0;
 }
 
-static void losses_read(ph_hub *h, ph_query *q, int err) {
-  (void)q, (void)err;
+static void losses_read(ph_hub *h, ph_query *, int) {
   h->session->audit.reads = false;
 }
 
@@ -61,8 +59,7 @@ void ph__audit_read_losses(ph_hub *h) {
   ph_hub_query(h, &a->read);
 }
 
-static void accepted(ph_hub *h, ph_query *q, int outcome) {
-  (void)q;
+static void accepted(ph_hub *h, ph_query *, int outcome) {
   if (outcome != PH_ENOTALIVE) ph__audit_read_losses(h);
 }
 

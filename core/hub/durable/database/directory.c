@@ -2,24 +2,20 @@
  * number stands for one waking period, so the end of a number ends no child. */
 #include "hub/internal.h"
 
-static ph_certainty denial(const ph_hub *h) {
-  (void)h;
+static ph_certainty denial(const ph_hub *) {
   return PH_NEEDS_LOOKUP;
 }
 
-static bool needs_handle(const ph_spec *spec) {
-  (void)spec;
+static bool needs_handle(const ph_spec *) {
   return true;
 }
 
-static bool has_value(const ph_row *r) {
-  (void)r;
+static bool has_value(const ph_row *) {
   return true;
 }
 
 /* A withdrawal deletes only a row that has no state. */
-static bool risks_state(const ph_hub *h, const ph_row *r) {
-  (void)h, (void)r;
+static bool risks_state(const ph_hub *, const ph_row *) {
   return false;
 }
 

@@ -195,15 +195,13 @@ static void done(ph_hub *h, ph_query *q, int result) {
   }
 }
 
-static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
-  (void)h, (void)records;
+static void prepare(ph_hub *, ph_query *q, ph_buf *) {
   early_of(q)->may_hold = true;
 }
 
 /* The row is locked or fails, so the claim has had no effect. */
-static void postponed(ph_hub *h, ph_query *q, bool is_lasting) {
+static void postponed(ph_hub *h, ph_query *q, bool) {
   early *e = early_of(q);
-  (void)is_lasting;
   if (e->step == RELEASES) return;
   e->may_hold = false;
   give_up(h, e);

@@ -146,10 +146,9 @@ static void stopped(ph_hub *h, ph_filing *f, int outcome) {
 
 /* ---- Queries */
 
-static void prepare(ph_hub *h, ph_query *query, ph_buf *records) {
+static void prepare(ph_hub *h, ph_query *query, ph_buf *) {
   ph_filing *f = filing_of(query);
   const ph_row *r = f->change.row;
-  (void)records;
   f->was_sent = true;
   if (f->step == STOPS && (f->has_target = r->live != NULL)) f->target = r->live->num;
   if (f->step != DECLARES) return;

@@ -116,8 +116,7 @@ void ph__static_unlist(ph_hub *h, const ph_row *r) {
   ph_hub_query(h, &x->query);
 }
 
-static int take_stop(ph_hub *h, ph_query *q, const ph_db_row *row) {
-  (void)q;
+static int take_stop(ph_hub *h, ph_query *, const ph_db_row *row) {
   if (row->a.n == 0 || row->a.n > PH_MAX_ID || !h->statics.highest) return 0;
   ph_row *r = ph__row_get(h, row->a.p, row->a.n);
   if (!r) return PH_ENOMEM;
@@ -126,8 +125,7 @@ static int take_stop(ph_hub *h, ph_query *q, const ph_db_row *row) {
   return 0;
 }
 
-static void stops_read(ph_hub *h, ph_query *q, int err) {
-  (void)err;
+static void stops_read(ph_hub *h, ph_query *q, int) {
   ph_free(h->env, q);
 }
 

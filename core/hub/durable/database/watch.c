@@ -116,17 +116,15 @@ bool ph__watch_frees_rows(const ph_hub *h) {
 
 /* ---- Surveys */
 
-static void begin_survey(ph_hub *h, ph_query *q, ph_buf *records) {
-  (void)q, (void)records;
+static void begin_survey(ph_hub *h, ph_query *, ph_buf *) {
   h->session->watch.surveyed_at = ph_now(h->env);
 }
 
-static int take_session(ph_hub *h, ph_query *q, const ph_db_row *row) {
+static int take_session(ph_hub *h, ph_query *, const ph_db_row *row) {
   ph_watch *w = &h->session->watch;
   uint64_t hash = ph_hash64((uint64_t)row->x);
   other *o = ph_index_find(&w->others, hash, has_id, &row->x);
   bool is_new = !o;
-  (void)q;
   if (row->x == h->session->id || row->a.n > PH_MAX_NAME) return 0;
   if (is_new && !(o = ph_index_new(&w->others, hash, sizeof *o))) return PH_ENOMEM;
   if (is_new) ph_list_push(&w->all, &o->all);
@@ -146,9 +144,8 @@ static bool has_session_out_of_view(ph_hub *h) {
   return false;
 }
 
-static void surveyed(ph_hub *h, ph_query *q, int err) {
+static void surveyed(ph_hub *h, ph_query *, int err) {
   ph_watch *w = &h->session->watch;
-  (void)q;
   w->surveys = false;
   w->has_surveyed |= !err;
   PH_EACH_SAFE(other, o, &w->all, all) {
@@ -163,19 +160,17 @@ static void surveyed(ph_hub *h, ph_query *q, int err) {
 /* ---- Marks */
 
 /* Requests do not overlap, so an open handle held the row when the marks were read. */
-static int take_mark(ph_hub *h, ph_query *q, const ph_db_row *row) {
+static int take_mark(ph_hub *h, ph_query *, const ph_db_row *row) {
   ph_row *r = ph__row_find(h, row->a.p, row->a.n);
   ph_saver *s = r && r->child ? ph__saver_of(r->child) : NULL;
-  (void)q;
   if (!s || s->handle.state != PH_HANDLE_OPEN || s->handle.is_stopped) return 0;
   s->handle.is_stopped = true;
   ph__row_dirty(h, r);
   return 0;
 }
 
-static void marks_read(ph_hub *h, ph_query *q, int err) {
+static void marks_read(ph_hub *h, ph_query *q, int) {
   ph_watch *w = &h->session->watch;
-  (void)err;
   w->reads_marks = w->rereads_marks;
   w->rereads_marks = false;
   if (w->reads_marks) ph_hub_query(h, q);

@@ -236,8 +236,7 @@ bool ph__is_synchronised(const ph_hub *h) {
          is_roster_current(h) && !expects_vote(h) && !ph_hub_displaced_voter(h);
 }
 
-static void caught_up(ph_hub *h, ph_fence *f) {
-  (void)f;
+static void caught_up(ph_hub *h, ph_fence *) {
   h->durable.repair.step = PH_CATCH_UP_DONE;
 }
 

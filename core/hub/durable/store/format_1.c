@@ -116,12 +116,11 @@ static int fill(ph_hub *h, ph_copy *c, const stored_state *x) {
   return err < 0 ? err : ph__lineage_pack(h->env, &x->ancestors, &c->lineage);
 }
 
-static int import(ph_hub *h, const stored_state *x, ph_key message) {
+static int import(ph_hub *h, const stored_state *x, ph_key) {
   const ph_nodeent *writer = h->sys->nodes[x->writer];
   ph_epoch epoch = {x->version & (PH_COUNTER_MOST - 1),
                     owner_of(writer->name, writer->name_len, writer->incarnation), 0};
   ph_reg *reg = ph__register_get(h, (ph_key){x->id, x->id_len});
-  (void)message;
   if (!reg) return PH_ENOMEM;
   for (const ph_copy *c = reg->copies; c; c = c->next)
     if (ph__epoch_compare(c->epoch, epoch) == 0) return 0; /* an earlier attempt imported it */

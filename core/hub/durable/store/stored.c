@@ -217,11 +217,10 @@ static int read_register(ph_hub *h, ph_reader *r, ph_reg **out) {
   return *out ? 0 : PH_ENOMEM;
 }
 
-static int read_claims(ph_hub *h, ph_member *self, ph_rows *in) {
+static int read_claims(ph_hub *h, ph_member *, ph_rows *in) {
   ph_reg *reg;
   uint32_t count;
   int err = read_register(h, &in->r, &reg);
-  (void)self;
   if (!err && ph_r_u32(&in->r, &count)) err = PH_EMALFORMED;
   for (ph_claim c; !err && count-- > 0;)
     err = ph__r_claim(h, in, &c) ? PH_EMALFORMED : ph__claim_insert(h, reg, &c);
@@ -229,12 +228,11 @@ static int read_claims(ph_hub *h, ph_member *self, ph_rows *in) {
 }
 
 /* Records that were read before their copy wait in one that has nothing else. */
-static int read_copy(ph_hub *h, ph_member *self, ph_rows *in) {
+static int read_copy(ph_hub *h, ph_member *, ph_rows *in) {
   ph_reg *reg;
   ph_copy *c;
   uint64_t seed;
   int err = read_register(h, &in->r, &reg);
-  (void)self;
   if (err || (err = ph_r_uint(&in->r, &seed)) || (err = ph__r_copy(h, in, &c))) return err;
   ph_copy *early = ph__copy_by_seed(reg, seed);
   if ((err = take_summary(h, c, seed))) {

@@ -13,14 +13,12 @@ typedef struct cost {
 static uint64_t messages;
 static int pending;
 
-static bool on_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
-  (void)ctx, (void)n, (void)peer, (void)p, (void)len;
+static bool on_frame(void *, hs_node *, uint64_t, const uint8_t *, size_t) {
   messages++;
   return false;
 }
 
-static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void on_message(void *, hs_kid *k, ph_msg *m) {
   if (m->cls != PH_C_CALL) return;
   ph_hub_reply(k->proc, m->ref, hs_number_msg(k->proc->sys, PH_C_REPLY, ++k->heard));
 }
@@ -30,8 +28,7 @@ static void on_reply(hs_call *c) {
   pending--;
 }
 
-static bool is_answered(hs *s, void *arg) {
-  (void)s, (void)arg;
+static bool is_answered(hs *, void *) {
   return pending == 0;
 }
 

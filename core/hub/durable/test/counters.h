@@ -16,8 +16,7 @@ typedef struct client {
 
 static client clients[KIDS];
 
-static inline void on_message(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static inline void on_message(void *, hs_kid *k, ph_msg *m) {
   if (m->cls != PH_C_CALL) return;
   uint8_t count = (uint8_t)(++k->heard & 127);
   ph_msg *reply = ph_msg_bytes(k->proc->sys, PH_C_REPLY, &count, 1);
@@ -45,8 +44,7 @@ static inline void work(hs *s, int ms) {
   }
 }
 
-static inline bool all_idle(hs *s, void *arg) {
-  (void)s, (void)arg;
+static inline bool all_idle(hs *, void *) {
   for (int i = 0; i < KIDS; i++)
     if (clients[i].call.busy) return false;
   return true;

@@ -26,9 +26,7 @@ void sc_ms(sc *s, uint64_t ms) {
 
 /* ---- Handles */
 
-static void ignore_change(ph_handle *handle) {
-  (void)handle;
-}
+static void ignore_change(ph_handle *) {}
 
 /* For an id without a child, the first suitable peer in the node's list becomes the second. */
 static void prefer_second(ph_hub *h, const char *name) {
@@ -65,8 +63,7 @@ void sc_write(sc_handle *x, uint8_t value) {
   assert_int_equal(x->handle.backend->write(&x->handle, &(ph_write){.state = {&value, 1}}), 0);
 }
 
-static bool is_decided(hs *w, void *handle) {
-  (void)w;
+static bool is_decided(hs *, void *handle) {
   return ((ph_handle *)handle)->state != PH_HANDLE_OPENING;
 }
 
@@ -74,8 +71,7 @@ bool sc_opens(sc *s, sc_handle *x, uint64_t ms) {
   return sc_until(s, is_decided, &x->handle, ms) && x->handle.state == PH_HANDLE_OPEN;
 }
 
-static bool has_result(hs *w, void *handle) {
-  (void)w;
+static bool has_result(hs *, void *handle) {
   return ((ph_handle *)handle)->state != PH_HANDLE_OPEN || ph__handle_is_committed(handle);
 }
 

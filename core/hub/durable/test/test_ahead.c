@@ -17,8 +17,7 @@ enum {
 static int count;
 static struct { int deltas, reuses, failed_feeds; } seen;
 
-static void on_note(void *ctx, hs_node *n, const char *what, const char *about, size_t len) {
-  (void)ctx, (void)n, (void)about, (void)len;
+static void on_note(void *, hs_node *, const char *what, const char *, size_t) {
   seen.deltas += strcmp(what, "a delta changes cached records") == 0;
   seen.reuses += strcmp(what, "cached records become a copy") == 0;
   seen.failed_feeds += strcmp(what, "a feed is given up") == 0;
@@ -35,8 +34,7 @@ static void put_record(const hs_kid *k, uint64_t i, uint64_t content) {
 static unsigned records; /* that the child has */
 
 /* The first increment writes all records, and each later one changes a few. */
-static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void on_message(void *, hs_kid *k, ph_msg *m) {
   if (m->cls != PH_C_CALL) return;
   if (hs_number_of(m) == SC_INCREMENT) {
     unsigned changes = k->heard++ ? CHANGES_PER_CALL : records;
@@ -162,23 +160,19 @@ static void assert_same_wait(uint64_t (*scenario)(unsigned size)) {
   assert_in_range(scenario(RECORDS), 0, 2 * small);
 }
 
-static void callers_do_not_wait_for_records_when_the_owner_leaves(void **state) {
-  (void)state;
+static void callers_do_not_wait_for_records_when_the_owner_leaves(void **) {
   assert_same_wait(owner_leaves);
 }
 
-static void callers_do_not_wait_for_records_when_the_second_leaves(void **state) {
-  (void)state;
+static void callers_do_not_wait_for_records_when_the_second_leaves(void **) {
   assert_same_wait(second_leaves);
 }
 
-static void callers_do_not_wait_for_records_when_the_owner_returns(void **state) {
-  (void)state;
+static void callers_do_not_wait_for_records_when_the_owner_returns(void **) {
   assert_same_wait(owner_returns);
 }
 
-static void callers_do_not_wait_for_records_when_both_nodes_are_drained(void **state) {
-  (void)state;
+static void callers_do_not_wait_for_records_when_both_nodes_are_drained(void **) {
   assert_same_wait(pair_is_drained);
 }
 
@@ -194,8 +188,7 @@ static sc *begin_feed(int nodes) {
   return s;
 }
 
-static void changes_follow_the_records_that_were_copied_ahead(void **state) {
-  (void)state;
+static void changes_follow_the_records_that_were_copied_ahead(void **) {
   sc *s = begin_feed(3);
   hs_ms(s->w, SC_SILENCE_MS);
   assert_int_equal(seen.reuses, 1);
@@ -203,8 +196,7 @@ static void changes_follow_the_records_that_were_copied_ahead(void **state) {
   end_with_pair(s, 1, 2);
 }
 
-static void an_erasure_ends_a_feed_on_both_nodes(void **state) {
-  (void)state;
+static void an_erasure_ends_a_feed_on_both_nodes(void **) {
   sc *s = begin(3, RECORDS);
   ph_hub *owner = s->w->n[0].hub, *receiver = s->w->n[2].hub;
   ph_row *row = hs_row(s->w, 0, s->id);
@@ -227,16 +219,14 @@ static void an_erasure_ends_a_feed_on_both_nodes(void **state) {
   sc_free(s);
 }
 
-static void the_owner_crashes_during_a_feed(void **state) {
-  (void)state;
+static void the_owner_crashes_during_a_feed(void **) {
   sc *s = begin_feed(3);
   sc_crash(s, "0");
   assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), count);
   end_with_pair(s, 1, 2);
 }
 
-static void the_receiver_crashes_during_a_feed(void **state) {
-  (void)state;
+static void the_receiver_crashes_during_a_feed(void **) {
   sc *s = begin_feed(5);
   sc_crash(s, "2");
   hs_ms(s->w, SC_PATIENCE_MS);
@@ -245,8 +235,7 @@ static void the_receiver_crashes_during_a_feed(void **state) {
   end_with_pair(s, 1, 3);
 }
 
-static void a_move_stops_waiting_for_a_feed_that_takes_too_long(void **state) {
-  (void)state;
+static void a_move_stops_waiting_for_a_feed_that_takes_too_long(void **) {
   sc *s = begin_feed(3);
   s->w->n[2].disk.least_ms = 400;
   hs_ms(s->w, SC_SILENCE_MS / 2);
@@ -261,8 +250,7 @@ static bool has_stopped(hs *w, void *node) {
   return w->n[*(int *)node].stopped;
 }
 
-static void a_leaving_second_outlasts_a_feed_that_hangs(void **state) {
-  (void)state;
+static void a_leaving_second_outlasts_a_feed_that_hangs(void **) {
   sc *s = begin(5, RECORDS);
   s->w->n[2].disk.least_ms = SC_PATIENCE_MS;
   hs_leave(s->w, 1);
@@ -271,8 +259,7 @@ static void a_leaving_second_outlasts_a_feed_that_hangs(void **state) {
   sc_free(s);
 }
 
-static void a_drain_that_times_out_waits_for_no_feed(void **state) {
-  (void)state;
+static void a_drain_that_times_out_waits_for_no_feed(void **) {
   enum { TIMEOUT_MS = 100 };
   sc *s = begin(3, RECORDS);
   ph_hub *h = s->w->n[0].hub;
@@ -285,8 +272,7 @@ static void a_drain_that_times_out_waits_for_no_feed(void **state) {
   end_with_pair(s, 1, 2);
 }
 
-static void feeds_to_a_late_peer_are_given_up_together(void **state) {
-  (void)state;
+static void feeds_to_a_late_peer_are_given_up_together(void **) {
   enum { CHILDREN = 100, MORE_THAN_THE_BUDGET = 100 };
   sc *s = begin(3, MORE_THAN_THE_BUDGET);
   for (int i = 0; i < CHILDREN; i++) {
@@ -311,8 +297,7 @@ static void pinned(ph_pin *p) {
   assert_int_equal(p->err, 0);
 }
 
-static void a_requested_move_does_not_wait_for_background_copies(void **state) {
-  (void)state;
+static void a_requested_move_does_not_wait_for_background_copies(void **) {
   enum { LESS_THAN_A_STALL_MS = 5000 };
   sc *s = begin(3, RECORDS);
   ph_hub *h = s->w->n[0].hub;
@@ -336,8 +321,7 @@ static bool runs_on_first_node(hs *w, void *s) {
   return w->live[0][((sc *)s)->id];
 }
 
-static void a_returning_node_gets_an_awake_child_once_it_has_caught_up(void **state) {
-  (void)state;
+static void a_returning_node_gets_an_awake_child_once_it_has_caught_up(void **) {
   sc *s = begin(3, 1);
   sc_crash(s, "0");
   hs_ms(s->w, SC_PATIENCE_MS);
@@ -362,8 +346,7 @@ static sc *begin_catch_up(void) {
   return s;
 }
 
-static void another_node_stands_in_for_a_home_that_catches_up(void **state) {
-  (void)state;
+static void another_node_stands_in_for_a_home_that_catches_up(void **) {
   enum { LEAVES, IS_DRAINED, CRASHES };
   for (int holder = LEAVES; holder <= CRASHES; holder++) {
     sc *s = begin_catch_up();
@@ -382,8 +365,7 @@ static void another_node_stands_in_for_a_home_that_catches_up(void **state) {
   }
 }
 
-static void a_child_goes_home_if_its_stand_in_gives_it_back(void **state) {
-  (void)state;
+static void a_child_goes_home_if_its_stand_in_gives_it_back(void **) {
   sc *s = begin_catch_up();
   sc_crash(s, "1");
   hs_row(s->w, 2, s->id)->live->awake = false; /* as if it had missed the news */
@@ -392,8 +374,7 @@ static void a_child_goes_home_if_its_stand_in_gives_it_back(void **state) {
   end_with_pair(s, 0, 2);
 }
 
-static void a_home_that_catches_up_gets_a_child_that_no_other_node_can_take(void **state) {
-  (void)state;
+static void a_home_that_catches_up_gets_a_child_that_no_other_node_can_take(void **) {
   sc *s = begin_catch_up();
   ph_drain drains[] = {{.done = drained}, {.done = drained}};
   for (int i = 0; i < 2; i++)
@@ -457,13 +438,11 @@ static int return_after_deletion(bool misses) {
   return whole_reads;
 }
 
-static void a_returning_node_reads_its_cache_in_slices(void **state) {
-  (void)state;
+static void a_returning_node_reads_its_cache_in_slices(void **) {
   assert_int_equal(return_after_deletion(false), 0);
 }
 
-static void a_deleted_record_that_the_slices_miss_stays_deleted(void **state) {
-  (void)state;
+static void a_deleted_record_that_the_slices_miss_stays_deleted(void **) {
   return_after_deletion(true);
 }
 
@@ -483,14 +462,12 @@ static sc *begin_closed_register(void) {
   return s;
 }
 
-static bool has_copy_of_last_claim(hs *w, void *s) {
-  (void)w;
+static bool has_copy_of_last_claim(hs *, void *s) {
   const ph_copy *c = copy_on(s, 1);
   return ph__epoch_compare(c->epoch, c->reg->claims->epoch) == 0;
 }
 
-static void the_owner_of_an_uncommitted_claim_gets_a_copy_only_if_it_lacks_it(void **state) {
-  (void)state;
+static void the_owner_of_an_uncommitted_claim_gets_a_copy_only_if_it_lacks_it(void **) {
   for (uint64_t lacks = 0; lacks < 2; lacks++) {
     sc *s = begin_closed_register();
     s->w->n[0].disk.least_ms = 10 * DISK_MS;
@@ -518,8 +495,7 @@ static void the_owner_of_an_uncommitted_claim_gets_a_copy_only_if_it_lacks_it(vo
   }
 }
 
-static void a_new_owner_gets_one_copy_and_sends_none_back(void **state) {
-  (void)state;
+static void a_new_owner_gets_one_copy_and_sends_none_back(void **) {
   sc *s = begin_closed_register();
   uint64_t before = s->w->sent;
   assert_non_null(sc_put(s, 2, 1, 2, SC_PATIENCE_MS));
@@ -529,13 +505,11 @@ static void a_new_owner_gets_one_copy_and_sends_none_back(void **state) {
   sc_free(s);
 }
 
-static bool is_fetching(hs *w, void *unused) {
-  (void)unused;
+static bool is_fetching(hs *w, void *) {
   return !ph_list_empty(&w->n[0].hub->durable.pieces.deliveries);
 }
 
-static void the_other_node_sends_the_copy_if_the_source_breaks_off(void **state) {
-  (void)state;
+static void the_other_node_sends_the_copy_if_the_source_breaks_off(void **) {
   sc *s = begin(3, RECORDS);
   hs_stop_all(s->w, 0, s->id, 1);
   s->w->sleep_after = 1000;

@@ -12,14 +12,11 @@ static struct {
 
 /* ---- The two commands. A disk is read or written while its node is down. */
 
-static int append_entries(ph_export *export, ph_key request) {
-  (void)export;
+static int append_entries(ph_export *, ph_key request) {
   return ph_backup_translate(request, &file.entries);
 }
 
-static void keep_open(ph_store *store) {
-  (void)store;
-}
+static void keep_open(ph_store *) {}
 
 static ph_hub *open_offline(hs *command, ph_store *store) {
   ph_hub_config config = {.hub_id = "offline", .hub_id_len = 7, .store = store};
@@ -135,8 +132,7 @@ static sc *backed_up_with_rows(unsigned rows) {
   return s;
 }
 
-static void an_export_keeps_no_rows_of_sleepers(void **state) {
-  (void)state;
+static void an_export_keeps_no_rows_of_sleepers(void **) {
   enum { ROWS = 20000 }; /* more than a running hub frees at once */
   sc *s = backed_up_with_rows(ROWS);
   assert_in_range(file.memory, 1, ROWS * ROW_BYTES / 2);
@@ -151,8 +147,7 @@ static void save_row(sc *s, int count, ph_key value) {
 }
 
 /* Only the cache of node 1 still has a row that was deleted. */
-static void a_cache_enters_no_backup(void **state) {
-  (void)state;
+static void a_cache_enters_no_backup(void **) {
   enum { BYTES = 5000 };
   static const uint8_t row[3 + BYTES] = {0xc5, BYTES >> 8, BYTES & 255};
   const char *read[] = {"10", "01", "012"};
@@ -180,8 +175,7 @@ static int count_read(ph_store *store, uint64_t seed, ph_key id, int (*each)(voi
   return uncounted.get_keyed(store, seed, id, each, ctx);
 }
 
-static void a_waiting_claim_does_not_keep_reading_restored_rows(void **state) {
-  (void)state;
+static void a_waiting_claim_does_not_keep_reading_restored_rows(void **) {
   sc *s = backed_up_with_rows(5000);
   restore(s, "012", IDENTITY);
   sc_restart(s, "012");
@@ -193,8 +187,7 @@ static void a_waiting_claim_does_not_keep_reading_restored_rows(void **state) {
   sc_free(s);
 }
 
-static void an_emptied_and_an_outdated_node_are_not_current(void **state) {
-  (void)state;
+static void an_emptied_and_an_outdated_node_are_not_current(void **) {
   sc *s = counting(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_partition(s, "02|1");
   sc_await_view(s, "02");
@@ -212,8 +205,7 @@ static void an_emptied_and_an_outdated_node_are_not_current(void **state) {
 }
 
 /* Node 1 has a copy under each claim that it knows, and has missed later claims. */
-static void the_snapshots_overlap_every_majority(void **state) {
-  (void)state;
+static void the_snapshots_overlap_every_majority(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, SAVED);
@@ -226,8 +218,7 @@ static void the_snapshots_overlap_every_majority(void **state) {
   sc_free(s);
 }
 
-static void any_one_snapshot_may_be_left_out(void **state) {
-  (void)state;
+static void any_one_snapshot_may_be_left_out(void **) {
   const char *read[] = {"12", "02", "01"};
   for (int i = 0; i < 6 * SC_KINDS; i++) {
     sc *s = counting(3, sc_kinds[i / 6], i % 2 ? SC_ALWAYS : SC_INTERVAL);
@@ -244,8 +235,7 @@ static void any_one_snapshot_may_be_left_out(void **state) {
   }
 }
 
-static void a_lazy_node_settles_only_what_it_has_witnessed(void **state) {
-  (void)state;
+static void a_lazy_node_settles_only_what_it_has_witnessed(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_INTERVAL);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, SAVED);
@@ -264,8 +254,7 @@ static bool knows_restored_child(hs *w, void *scenario) {
   return hs_row(w, 2, ((const sc *)scenario)->id) != NULL;
 }
 
-static bool is_flushed(hs *w, void *hub) {
-  (void)w;
+static bool is_flushed(hs *, void *hub) {
   return ph_hub_flushed(hub) == 0;
 }
 
@@ -293,8 +282,7 @@ static sc *restored_into(const char *loaders) {
 }
 
 /* The others have claimed the child, and wait for its state. */
-static void restored_states_need_one_of_their_two_nodes(void **state) {
-  (void)state;
+static void restored_states_need_one_of_their_two_nodes(void **) {
   sc *s = restored_into("34");
   sc_crash(s, "34");
   hs_ms(s->w, SC_SILENCE_MS);
@@ -304,8 +292,7 @@ static void restored_states_need_one_of_their_two_nodes(void **state) {
 }
 
 /* The two nodes crash at any time until the restored child has its pair. */
-static void only_restored_children_wait_for_absent_importers(void **state) {
-  (void)state;
+static void only_restored_children_wait_for_absent_importers(void **) {
   for (uint64_t i = 0; i < SEEDS; i += te_stride()) {
     sc *s = restored_into(i % 2 ? "34" : "01234");
     int restored = s->id;
@@ -329,8 +316,7 @@ static void only_restored_children_wait_for_absent_importers(void **state) {
   }
 }
 
-static bool has_stored_new_roster(hs *w, void *arg) {
-  (void)arg;
+static bool has_stored_new_roster(hs *w, void *) {
   for (int i = 0; i < 3; i++) {
     const ph_hub *h = w->n[i].hub;
     if (!h->durable.roster.refounded || !ph__is_record_stored(h, (ph_key){"m", 1})) return false;
@@ -339,8 +325,7 @@ static bool has_stored_new_roster(hs *w, void *arg) {
 }
 
 /* Node 1 was away, and the only nodes that knew the later claim have returned under new ids. */
-static void an_old_copy_does_not_count_beside_a_later_import(void **state) {
-  (void)state;
+static void an_old_copy_does_not_count_beside_a_later_import(void **) {
   sc *s = counting(3, SC_TWO_OF_THREE, SC_ALWAYS);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
   hs_ms(s->w, 2000);
@@ -357,8 +342,7 @@ static void an_old_copy_does_not_count_beside_a_later_import(void **state) {
 
 /* ---- Restores */
 
-static void restored_nodes_refuse_a_survivor(void **state) {
-  (void)state;
+static void restored_nodes_refuse_a_survivor(void **) {
   for (int i = 0; i < SC_KINDS; i++) {
     sc *s = backed_up(sc_kinds[i]);
     restore(s, "01", IDENTITY);
@@ -371,8 +355,7 @@ static void restored_nodes_refuse_a_survivor(void **state) {
   }
 }
 
-static void a_restored_node_changes_nothing_in_a_working_cluster(void **state) {
-  (void)state;
+static void a_restored_node_changes_nothing_in_a_working_cluster(void **) {
   sc *s = backed_up(SC_TWO_OF_THREE);
   sc_restart(s, "012");
   assert_all_read(s, SAVED + 1);
@@ -387,8 +370,7 @@ static void a_restored_node_changes_nothing_in_a_working_cluster(void **state) {
   sc_free(s);
 }
 
-static void directories_of_different_files_refuse_each_other(void **state) {
-  (void)state;
+static void directories_of_different_files_refuse_each_other(void **) {
   sc *s = backed_up(SC_TWO_OF_THREE);
   restore(s, "01", IDENTITY);
   restore(s, "2", OTHER_IDENTITY);
@@ -398,8 +380,7 @@ static void directories_of_different_files_refuse_each_other(void **state) {
   sc_free(s);
 }
 
-static void nodes_that_are_restored_again_refuse_their_cluster(void **state) {
-  (void)state;
+static void nodes_that_are_restored_again_refuse_their_cluster(void **) {
   sc *s = backed_up(SC_TWO_OF_THREE);
   restore(s, "012", IDENTITY);
   sc_restart(s, "012");
@@ -415,8 +396,7 @@ static void nodes_that_are_restored_again_refuse_their_cluster(void **state) {
 }
 
 /* The copy has the id of a voter, but none of its promises, and nothing tells it of that loss. */
-static void a_copy_from_before_the_first_start_is_refused(void **state) {
-  (void)state;
+static void a_copy_from_before_the_first_start_is_refused(void **) {
   sc *s = backed_up(SC_TWO_OF_THREE);
   restore(s, "012", IDENTITY);
   hs_node copy = {.s = s->w};
@@ -434,8 +414,7 @@ static void a_copy_from_before_the_first_start_is_refused(void **state) {
   sc_free(s);
 }
 
-static void empty_nodes_wait_for_the_founders(void **state) {
-  (void)state;
+static void empty_nodes_wait_for_the_founders(void **) {
   sc *s = backed_up(SC_TWO_OF_THREE);
   restore(s, "2", IDENTITY);
   for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
@@ -450,8 +429,7 @@ static void empty_nodes_wait_for_the_founders(void **state) {
   sc_free(s);
 }
 
-static void a_single_founder_admits_empty_nodes(void **state) {
-  (void)state;
+static void a_single_founder_admits_empty_nodes(void **) {
   sc *s = backed_up(SC_DEFAULT);
   restore(s, "2", IDENTITY);
   for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
@@ -460,8 +438,7 @@ static void a_single_founder_admits_empty_nodes(void **state) {
   sc_free(s);
 }
 
-static void a_restored_cluster_refuses_the_original(void **state) {
-  (void)state;
+static void a_restored_cluster_refuses_the_original(void **) {
   sc *s = backed_up(SC_DEFAULT);
   sc_restart(s, "012");
   assert_all_read(s, SAVED + 1);
@@ -479,8 +456,7 @@ static void a_restored_cluster_refuses_the_original(void **state) {
 }
 
 /* The cluster of a single node is provisional, and gives way to any other that has grown. */
-static void a_single_original_does_not_give_way_to_a_restored_cluster(void **state) {
-  (void)state;
+static void a_single_original_does_not_give_way_to_a_restored_cluster(void **) {
   sc *s = sc_apart(3, SC_DEFAULT, SC_ALWAYS);
   s->seeds = "";
   sc_partition(s, "0|12");
@@ -502,8 +478,7 @@ static void a_single_original_does_not_give_way_to_a_restored_cluster(void **sta
   sc_free(s);
 }
 
-static void a_restore_into_running_nodes_refuses_a_survivor_too(void **state) {
-  (void)state;
+static void a_restore_into_running_nodes_refuses_a_survivor_too(void **) {
   sc *s = backed_up(SC_DEFAULT);
   ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
   for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
@@ -520,13 +495,11 @@ static void a_restore_into_running_nodes_refuses_a_survivor_too(void **state) {
   sc_free(s);
 }
 
-static bool has_founded(hs *w, void *arg) {
-  (void)arg;
+static bool has_founded(hs *w, void *) {
   return w->n[0].hub->durable.roster.number != 0;
 }
 
-static void founders_may_start_late_and_crash_at_the_founding(void **state) {
-  (void)state;
+static void founders_may_start_late_and_crash_at_the_founding(void **) {
   const char *crashes[] = {"0", "1", "2", "01", "12", "02", "012"};
   for (uint64_t i = 0; i < SEEDS; i += te_stride()) {
     sc *s = backed_up(SC_TWO_OF_THREE);
@@ -563,13 +536,11 @@ static sc *founded_without_node_2(void) {
   return s;
 }
 
-static bool has_no_imports(hs *w, void *arg) {
-  (void)arg;
+static bool has_no_imports(hs *w, void *) {
   return w->n[2].hub->durable.registers.imports == 0;
 }
 
-static void a_late_founder_joins_without_its_states(void **state) {
-  (void)state;
+static void a_late_founder_joins_without_its_states(void **) {
   for (int outage = 0; outage < 2; outage++) {
     sc *s = founded_without_node_2();
     if (outage) sc_crash(s, "01");
@@ -581,14 +552,12 @@ static void a_late_founder_joins_without_its_states(void **state) {
   }
 }
 
-static bool has_entered(hs *w, void *arg) {
-  (void)arg;
+static bool has_entered(hs *w, void *) {
   return w->n[2].hub->durable.cluster.id == w->n[0].hub->durable.cluster.id;
 }
 
 /* The cluster knows the id of node 2, whose disk has nothing of its entry. */
-static void a_late_founder_that_crashes_at_its_entry_still_discards_its_states(void **state) {
-  (void)state;
+static void a_late_founder_that_crashes_at_its_entry_still_discards_its_states(void **) {
   sc *s = founded_without_node_2();
   hs_disk *disk = &s->w->n[2].disk;
   disk->least_ms = 1000;
@@ -607,8 +576,7 @@ static void a_late_founder_that_crashes_at_its_entry_still_discards_its_states(v
   sc_free(s);
 }
 
-static void a_cluster_that_was_complete_admits_no_late_founder(void **state) {
-  (void)state;
+static void a_cluster_that_was_complete_admits_no_late_founder(void **) {
   sc *s = founded_without_node_2();
   start_as_three(s, "2");
   assert_all_read(s, SAVED + 1);
@@ -623,8 +591,7 @@ static void a_cluster_that_was_complete_admits_no_late_founder(void **state) {
 }
 
 /* The operator returns to the backup, and has forgotten to stop node 1. */
-static void a_survivor_without_a_quorum_admits_no_late_founder(void **state) {
-  (void)state;
+static void a_survivor_without_a_quorum_admits_no_late_founder(void **) {
   sc *s = founded_without_node_2();
   sc_crash(s, "0");
   hs_ms(s->w, SC_SILENCE_MS);
@@ -635,8 +602,7 @@ static void a_survivor_without_a_quorum_admits_no_late_founder(void **state) {
   sc_free(s);
 }
 
-static void a_late_founder_needs_the_same_file(void **state) {
-  (void)state;
+static void a_late_founder_needs_the_same_file(void **) {
   sc *s = founded_without_node_2();
   restore(s, "2", OTHER_IDENTITY);
   start_as_three(s, "2");
@@ -680,8 +646,7 @@ static void load(sc *s, const char *nodes) {
   }
 }
 
-static void marked_nodes_serve_nothing_until_all_have_loaded(void **state) {
-  (void)state;
+static void marked_nodes_serve_nothing_until_all_have_loaded(void **) {
   for (int i = 0; i < SC_KINDS; i++) {
     sc *s = marked(sc_kinds[i], "012");
     load(s, "0");
@@ -699,8 +664,7 @@ static void marked_nodes_serve_nothing_until_all_have_loaded(void **state) {
 }
 
 /* Node 2 hears nothing of the others' loads, and they may have served meanwhile. */
-static void a_loader_learns_of_the_end_from_a_member(void **state) {
-  (void)state;
+static void a_loader_learns_of_the_end_from_a_member(void **) {
   sc *s = marked(SC_TWO_OF_THREE, "012");
   load(s, "2");
   hs_ms(s->w, 100);
@@ -719,8 +683,7 @@ static void a_loader_learns_of_the_end_from_a_member(void **state) {
 
 /* Node 2 hears nothing of the others' loads. They serve, forget it, and then get new directories in
  * turn. */
-static void a_loader_does_not_condemn_the_successors_of_the_others(void **state) {
-  (void)state;
+static void a_loader_does_not_condemn_the_successors_of_the_others(void **) {
   sc *s = marked(SC_DEFAULT, "012");
   load(s, "2");
   hs_ms(s->w, 100);
@@ -744,8 +707,7 @@ static void a_loader_does_not_condemn_the_successors_of_the_others(void **state)
   sc_free(s);
 }
 
-static void a_majority_that_has_loaded_goes_on_without_a_lost_directory(void **state) {
-  (void)state;
+static void a_majority_that_has_loaded_goes_on_without_a_lost_directory(void **) {
   for (int loaded = 1; loaded <= 2; loaded++) {
     sc *s = marked(SC_TWO_OF_THREE, "012");
     load(s, loaded == 1 ? "0" : "01");
@@ -760,8 +722,7 @@ static void a_majority_that_has_loaded_goes_on_without_a_lost_directory(void **s
 }
 
 /* The others restart before they get a mark, and so know nothing of the restore. */
-static void a_lone_mark_stops_no_cluster_that_has_served(void **state) {
-  (void)state;
+static void a_lone_mark_stops_no_cluster_that_has_served(void **) {
   sc *s = marked(SC_TWO_OF_THREE, "2");
   assert_int_equal(wait_of(s, 0), PH_RESTORE_AWAITS_OTHERS);
   sc_crash(s, "012");
@@ -775,8 +736,7 @@ static void a_lone_mark_stops_no_cluster_that_has_served(void **state) {
 }
 
 /* The cluster has had a child, and node 2 is down during the restore. Node 1 loads nothing. */
-static void a_member_that_has_missed_the_marks_waits_in_a_used_cluster(void **state) {
-  (void)state;
+static void a_member_that_has_missed_the_marks_waits_in_a_used_cluster(void **) {
   sc *s = marked(SC_TWO_OF_THREE, "");
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 1);
@@ -804,8 +764,7 @@ static void a_member_that_has_missed_the_marks_waits_in_a_used_cluster(void **st
 }
 
 /* The nodes 1 and 2 have the starts from node 0, but no state. */
-static void an_import_refuses_a_marked_storage(void **state) {
-  (void)state;
+static void an_import_refuses_a_marked_storage(void **) {
   sc *s = marked(SC_TWO_OF_THREE, "012");
   load(s, "0");
   hs_ms(s->w, 1000);

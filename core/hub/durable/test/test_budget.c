@@ -66,8 +66,7 @@ static void lose_node_2(sc *s) {
   assert_int_equal(ph__single_copies(s->w->n[0].hub), 0);
 }
 
-static void repair_keeps_few_sleepers_in_memory(void **state) {
-  (void)state;
+static void repair_keeps_few_sleepers_in_memory(void **) {
   sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
   sc_crash(s, "2");
   assert_false(hs_until(s->w, has_many_in_memory, &(int){0}, SC_PATIENCE_MS));
@@ -75,8 +74,7 @@ static void repair_keeps_few_sleepers_in_memory(void **state) {
   sc_free(s);
 }
 
-static void a_returning_node_fetches_few_sleepers_at_a_time(void **state) {
-  (void)state;
+static void a_returning_node_fetches_few_sleepers_at_a_time(void **) {
   sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
   lose_node_2(s);
   hs_disk_wipe(&s->w->n[2].disk);
@@ -87,8 +85,7 @@ static void a_returning_node_fetches_few_sleepers_at_a_time(void **state) {
   sc_free(s);
 }
 
-static bool is_gathering_a_group(hs *w, void *unused) {
-  (void)unused;
+static bool is_gathering_a_group(hs *w, void *) {
   for (int node = 0; node < w->count; node++) {
     const ph_hub *h = w->n[node].hub;
     if (h && h->storage.group.until > ph_now(h->env)) return true;
@@ -97,8 +94,7 @@ static bool is_gathering_a_group(hs *w, void *unused) {
 }
 
 /* A call would wait for such a group too. */
-static void repair_opens_no_group_commit(void **state) {
-  (void)state;
+static void repair_opens_no_group_commit(void **) {
   sc *s = with_sleepers(SLEEPERS, 0, PIECE_BYTES);
   sc_crash(s, "2");
   assert_false(hs_until(s->w, is_gathering_a_group, NULL, SC_PATIENCE_MS));
@@ -120,8 +116,7 @@ static bool has_long_queue(hs *w, void *node) {
   return count_awaiting_room(w, *(int *)node) > 2 * FEW;
 }
 
-static void a_call_overtakes_the_copies_that_wait(void **state) {
-  (void)state;
+static void a_call_overtakes_the_copies_that_wait(void **) {
   for (int node = 0; node <= 2; node += 2) { /* node 0 sends, and node 2 fetches */
     sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
     sc_crash(s, "2");
@@ -140,8 +135,7 @@ static void a_call_overtakes_the_copies_that_wait(void **state) {
   }
 }
 
-static void a_find_pauses_no_repair(void **state) {
-  (void)state;
+static void a_find_pauses_no_repair(void **) {
   sc *s = with_sleepers(FEW, ROWS, PIECE_BYTES);
   sc_crash(s, "2");
   sc_await_view(s, "01");
@@ -153,15 +147,12 @@ static void a_find_pauses_no_repair(void **state) {
   sc_free(s);
 }
 
-static int get_no_keyed(ph_store *store, uint64_t seed, ph_key id, int (*each)(void *, ph_key),
-                        void *ctx) {
-  (void)store, (void)seed, (void)id, (void)each, (void)ctx;
+static int get_no_keyed(ph_store *, uint64_t, ph_key, int (*)(void *, ph_key), void *) {
   fail();
   return PH_ESTORAGE;
 }
 
-static void an_erasure_continues_after_a_crash(void **state) {
-  (void)state;
+static void an_erasure_continues_after_a_crash(void **) {
   sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
   s->w->n[2].disk.store.get_keyed = get_no_keyed;
   hs_stop_all(s->w, 0, 1, SLEEPERS);
@@ -190,8 +181,7 @@ static int lose_second(sc *s, char second[2]) {
   return owner;
 }
 
-static void a_sleeper_wakes_and_changes_while_it_is_streamed(void **state) {
-  (void)state;
+static void a_sleeper_wakes_and_changes_while_it_is_streamed(void **) {
   enum { MANY = 200 };
   sc *s = with_sleepers(1, MANY, 1);
   char second[2] = "";
@@ -208,8 +198,7 @@ static void a_sleeper_wakes_and_changes_while_it_is_streamed(void **state) {
   sc_free(s);
 }
 
-static void a_stream_that_lacks_a_record_makes_no_copy(void **state) {
-  (void)state;
+static void a_stream_that_lacks_a_record_makes_no_copy(void **) {
   sc *s = with_sleepers(1, ROWS, PIECE_BYTES);
   char second[2] = "";
   int owner = lose_second(s, second);
@@ -226,8 +215,7 @@ static bool has_fewer_states(hs *w, void *before) {
   return hs_disk_count(&w->n[2].disk, PH_RECORD_COPIES) < *(size_t *)before;
 }
 
-static void stale_states_are_deleted_in_small_writes(void **state) {
-  (void)state;
+static void stale_states_are_deleted_in_small_writes(void **) {
   enum { MANY = 300 };
   sc *s = with_sleepers(MANY, 0, 1);
   lose_node_2(s);
@@ -240,8 +228,7 @@ static void stale_states_are_deleted_in_small_writes(void **state) {
   sc_free(s);
 }
 
-static void the_row_of_an_awake_or_called_child_goes_first(void **state) {
-  (void)state;
+static void the_row_of_an_awake_or_called_child_goes_first(void **) {
   enum { CALLED = 7, AWAKE = 9, COUNT = 10 };
   sc *s = with_sleepers(COUNT, 0, PIECE_BYTES);
   ph_hub *h = s->w->n[0].hub;

@@ -8,8 +8,7 @@ enum { ALL_BYTES = RECORDS * VALUE, FEW_BYTES = ALL_BYTES / 5 };
 static uint8_t expected[RECORDS]; /* the first byte of each value */
 static size_t received[SC_NODES]; /* bytes */
 
-static bool count_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
-  (void)ctx, (void)peer, (void)p;
+static bool count_frame(void *, hs_node *n, uint64_t, const uint8_t *, size_t len) {
   received[n - n->s->n] += len;
   return false;
 }
@@ -108,8 +107,7 @@ static void check_reuse(sc *s, int node) {
 
 /* ---- Reuse */
 
-static void a_returning_owner_is_not_sent_its_records(void **state) {
-  (void)state;
+static void a_returning_owner_is_not_sent_its_records(void **) {
   static const char *const strategies[] = {SC_TWO_OF_THREE, SC_DEFAULT, SC_THREE_OF_FIVE};
   for (int i = 0; i < 12; i++) {
     sc_storage storage = i & 1 ? SC_ALWAYS : SC_INTERVAL;
@@ -123,8 +121,7 @@ static void a_returning_owner_is_not_sent_its_records(void **state) {
   }
 }
 
-static void a_former_second_is_not_sent_its_records(void **state) {
-  (void)state;
+static void a_former_second_is_not_sent_its_records(void **) {
   sc *s = with_a_sleeper();
   leave(s, 1);
   come_back(s, 1);
@@ -133,8 +130,7 @@ static void a_former_second_is_not_sent_its_records(void **state) {
   sc_free(s);
 }
 
-static void a_node_that_has_crashed_is_not_sent_its_records(void **state) {
-  (void)state;
+static void a_node_that_has_crashed_is_not_sent_its_records(void **) {
   for (int i = 0; i < 2; i++) {
     sc *s = begin(3, i ? SC_DEFAULT : SC_TWO_OF_THREE, SC_ALWAYS, SLEEP_AFTER_MS);
     sc_crash(s, "0");
@@ -154,8 +150,7 @@ static bool drop_pulls(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, s
   return type == PH_H_PULL || count_frame(ctx, n, peer, p, len);
 }
 
-static void a_claimant_with_a_stale_table_is_not_sent_its_records(void **state) {
-  (void)state;
+static void a_claimant_with_a_stale_table_is_not_sent_its_records(void **) {
   sc *s = with_a_sleeper();
   hs_ms(s->w, 10 * SC_PATIENCE_MS); /* the purge of the founding child changes the roster */
   sc_crash(s, "0");
@@ -176,8 +171,7 @@ static void put_all_records(sc *s, int node, int count, uint8_t first) {
 }
 
 /* Node 2 offers a small, retired copy, and the claimant then asks again for the large one. */
-static void a_voter_with_a_stale_table_holds_up_no_claim(void **state) {
-  (void)state;
+static void a_voter_with_a_stale_table_holds_up_no_claim(void **) {
   sc *s = begin(5, SC_THREE_OF_FIVE, SC_ALWAYS, SLEEP_AFTER_MS);
   hs_ms(s->w, 10 * SC_PATIENCE_MS);
   put_all_records(s, 0, 2, REMOVED);
@@ -195,8 +189,7 @@ static void a_voter_with_a_stale_table_holds_up_no_claim(void **state) {
   sc_free(s);
 }
 
-static void only_changed_records_are_sent(void **state) {
-  (void)state;
+static void only_changed_records_are_sent(void **) {
   sc *s = with_a_sleeper();
   leave(s, 0);
   sc_count_to(s, 1, 2, 3);
@@ -214,8 +207,7 @@ static void only_changed_records_are_sent(void **state) {
   sc_free(s);
 }
 
-static void a_whole_copy_replaces_a_cache_that_is_mostly_stale(void **state) {
-  (void)state;
+static void a_whole_copy_replaces_a_cache_that_is_mostly_stale(void **) {
   sc *s = with_a_sleeper();
   leave(s, 0);
   sc_count_to(s, 1, 2, 3);
@@ -237,8 +229,7 @@ static sc *with_a_cache_on_node_1(void) {
   return s;
 }
 
-static void an_inventory_ends_when_its_sender_restarts(void **state) {
-  (void)state;
+static void an_inventory_ends_when_its_sender_restarts(void **) {
   sc *s = with_a_cache_on_node_1();
   ph_peer *owner = ph__peer(hub(s, 1), hub(s, 0)->durable.peers.self->status.id);
   const ph_peer *sender = ph__peer(hub(s, 0), hub(s, 1)->durable.peers.self->status.id);
@@ -251,8 +242,7 @@ static void an_inventory_ends_when_its_sender_restarts(void **state) {
   sc_free(s);
 }
 
-static void a_cache_settles_no_claim(void **state) {
-  (void)state;
+static void a_cache_settles_no_claim(void **) {
   sc *s = begin(5, SC_THREE_OF_FIVE, SC_ALWAYS, SLEEP_AFTER_MS);
   leave(s, 1);
   come_back(s, 1);
@@ -266,8 +256,7 @@ static void a_cache_settles_no_claim(void **state) {
 }
 
 /* The node becomes the second or the owner. It loses the record before its inventory, or after. */
-static void damaged_cached_records_never_become_a_copy(void **state) {
-  (void)state;
+static void damaged_cached_records_never_become_a_copy(void **) {
   for (int i = 0; i < 4; i++) {
     sc *s = with_a_cache_on_node_1();
     if (i & 1) ph_bytes_unref(hub(s, 1)->env, ph__cache_inventory(hub(s, 1), id_of(s)));
@@ -278,8 +267,7 @@ static void damaged_cached_records_never_become_a_copy(void **state) {
   }
 }
 
-static void a_rewrite_of_the_storage_ends_a_cache_in_memory(void **state) {
-  (void)state;
+static void a_rewrite_of_the_storage_ends_a_cache_in_memory(void **) {
   sc *s = begin(3, SC_TWO_OF_THREE, SC_ALWAYS, 0);
   ph_hub *h = hub(s, 2);
   ph_copy *c = ph__copy_new(h);
@@ -301,16 +289,14 @@ static void a_rewrite_of_the_storage_ends_a_cache_in_memory(void **state) {
 
 /* ---- Removal */
 
-static void an_unused_cache_is_removed(void **state) {
-  (void)state;
+static void an_unused_cache_is_removed(void **) {
   sc *s = with_a_cache_on_node_1();
   hs_ms(s->w, PH_CACHE_MS);
   assert_int_equal(on_disk(s, 1), 0);
   sc_free(s);
 }
 
-static void a_full_disk_gives_up_its_cache(void **state) {
-  (void)state;
+static void a_full_disk_gives_up_its_cache(void **) {
   sc *s = with_a_cache_on_node_1();
   s->w->n[1].disk.fails = PH_EDISKFULL;
   ph__cluster_unstored(hub(s, 1));
@@ -321,8 +307,7 @@ static void a_full_disk_gives_up_its_cache(void **state) {
   sc_free(s);
 }
 
-static void a_cache_ends_with_its_child(void **state) {
-  (void)state;
+static void a_cache_ends_with_its_child(void **) {
   for (int is_away = 0; is_away < 2; is_away++) {
     sc *s = with_a_cache_on_node_1();
     if (is_away) leave(s, 1);
@@ -334,8 +319,7 @@ static void a_cache_ends_with_its_child(void **state) {
   }
 }
 
-static void a_new_start_gets_no_record_of_a_stopped_one(void **state) {
-  (void)state;
+static void a_new_start_gets_no_record_of_a_stopped_one(void **) {
   sc *s = with_a_sleeper();
   leave(s, 0);
   hs_stop_all(s->w, 1, s->id, 1);

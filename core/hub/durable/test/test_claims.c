@@ -5,8 +5,7 @@ enum { BRIEFLY_MS = 300 }; /* too short for a node to notice a blackhole */
 
 /* ---- As callers of a child see them */
 
-static void a_reply_waits_for_the_second_node(void **state) {
-  (void)state;
+static void a_reply_waits_for_the_second_node(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -17,8 +16,7 @@ static void a_reply_waits_for_the_second_node(void **state) {
   sc_free(s);
 }
 
-static void a_read_waits_for_earlier_writes(void **state) {
-  (void)state;
+static void a_read_waits_for_earlier_writes(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_MEMORY);
   sc_found(s);
   sc_start(s, 0);
@@ -30,8 +28,7 @@ static void a_read_waits_for_earlier_writes(void **state) {
   sc_free(s);
 }
 
-static void a_replaced_instance_answers_no_read(void **state) {
-  (void)state;
+static void a_replaced_instance_answers_no_read(void **) {
   sc *s = sc_new(3, SC_ANY_SIDE, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -45,8 +42,7 @@ static void a_replaced_instance_answers_no_read(void **state) {
   sc_free(s);
 }
 
-static void a_child_waits_for_its_pair_and_names_it(void **state) {
-  (void)state;
+static void a_child_waits_for_its_pair_and_names_it(void **) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -60,8 +56,7 @@ static void a_child_waits_for_its_pair_and_names_it(void **state) {
 }
 
 /* The majority continues from the old second node, and would never ask the new one. */
-static void a_minority_cannot_replace_the_second_node(void **state) {
-  (void)state;
+static void a_minority_cannot_replace_the_second_node(void **) {
   sc *s = sc_new(5, SC_ANY_SIDE, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -82,8 +77,7 @@ static sc *with_value(int nodes, sc_storage storage, sc_handle **owner) {
   return s;
 }
 
-static void a_claim_fences_the_previous_owner(void **state) {
-  (void)state;
+static void a_claim_fences_the_previous_owner(void **) {
   sc_handle *old;
   sc *s = with_value(3, SC_MEMORY, &old);
   sc_blackhole(s, "0|2");
@@ -96,8 +90,7 @@ static void a_claim_fences_the_previous_owner(void **state) {
   sc_free(s);
 }
 
-static void a_claim_needs_a_majority(void **state) {
-  (void)state;
+static void a_claim_needs_a_majority(void **) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_MEMORY);
   sc_found(s);
   sc_blackhole(s, "01|234");
@@ -125,13 +118,11 @@ static void expect_the_vote_to_count_after_a_restart(sc_storage storage) {
   sc_free(s);
 }
 
-static void a_vote_survives_a_crash(void **state) {
-  (void)state;
+static void a_vote_survives_a_crash(void **) {
   expect_the_vote_to_count_after_a_restart(SC_ALWAYS);
 }
 
-static void an_emptied_node_does_not_vote_as_its_predecessor(void **state) {
-  (void)state;
+static void an_emptied_node_does_not_vote_as_its_predecessor(void **) {
   expect_the_vote_to_count_after_a_restart(SC_MEMORY);
 }
 
@@ -144,8 +135,7 @@ static void commit_unannounced(sc *s) {
   sc_ms(s, 10); /* so that the next epoch is higher */
 }
 
-static void the_copy_of_the_highest_epoch_wins(void **state) {
-  (void)state;
+static void the_copy_of_the_highest_epoch_wins(void **) {
   sc_handle *old;
   sc *s = with_value(3, SC_MEMORY, &old);
   sc_close(old);
@@ -154,8 +144,7 @@ static void the_copy_of_the_highest_epoch_wins(void **state) {
   sc_free(s);
 }
 
-static void an_owner_that_claims_again_is_fenced_by_a_later_copy(void **state) {
-  (void)state;
+static void an_owner_that_claims_again_is_fenced_by_a_later_copy(void **) {
   sc_handle *old;
   sc *s = with_value(3, SC_MEMORY, &old);
   commit_unannounced(s);
@@ -168,8 +157,7 @@ static void an_owner_that_claims_again_is_fenced_by_a_later_copy(void **state) {
   sc_free(s);
 }
 
-static void copies_outlive_a_claim_that_never_commits(void **state) {
-  (void)state;
+static void copies_outlive_a_claim_that_never_commits(void **) {
   sc_handle *old;
   sc *s = with_value(5, SC_MEMORY, &old);
   sc_close(old);
@@ -185,8 +173,7 @@ static void copies_outlive_a_claim_that_never_commits(void **state) {
 
 /* Two nodes claim with the same counter, and the higher id wins. The loser's copy has the higher
  * version, and the loser claims again before it has heard of the winner's write. */
-static void a_claim_gets_the_copy_of_another_owner_with_the_same_counter(void **state) {
-  (void)state;
+static void a_claim_gets_the_copy_of_another_owner_with_the_same_counter(void **) {
   sc *s = sc_new(3, SC_ANY_SIDE, SC_MEMORY);
   sc_found(s);
   ph_durable *d[] = {&s->w->n[0].hub->durable, &s->w->n[1].hub->durable};
@@ -234,8 +221,7 @@ static sc *with_a_large_state(void) {
   return s;
 }
 
-static void a_state_crosses_a_narrow_link_once_each_way(void **state) {
-  (void)state;
+static void a_state_crosses_a_narrow_link_once_each_way(void **) {
   sc *s = with_a_large_state();
   ph_memnet_throttle(s->w->net, NARROW_NS_PER_BYTE);
   uint64_t before = s->w->sent;
@@ -244,14 +230,12 @@ static void a_state_crosses_a_narrow_link_once_each_way(void **state) {
   sc_free(s);
 }
 
-static bool drop_first_state(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
-  (void)ctx, (void)peer, (void)p;
+static bool drop_first_state(void *, hs_node *n, uint64_t, const uint8_t *, size_t len) {
   if (len > STATE_BYTES) n->s->hooks.frame = NULL;
   return len > STATE_BYTES;
 }
 
-static void a_claim_asks_again_for_a_state_that_never_comes(void **state) {
-  (void)state;
+static void a_claim_asks_again_for_a_state_that_never_comes(void **) {
   sc *s = with_a_large_state();
   s->w->hooks.frame = drop_first_state;
   assert_true(sc_get(s, 2, 1, SC_PATIENCE_MS) > 0);
@@ -260,8 +244,7 @@ static void a_claim_asks_again_for_a_state_that_never_comes(void **state) {
 }
 
 /* The purge would drop the value too, but only with a majority, and 15 s later at best. */
-static void a_lazy_node_that_loses_a_tombstone_drops_the_value(void **state) {
-  (void)state;
+static void a_lazy_node_that_loses_a_tombstone_drops_the_value(void **) {
   sc *s = sc_new(3, SC_DEFAULT, SC_INTERVAL);
   sc_found(s);
   sc_start(s, 0);

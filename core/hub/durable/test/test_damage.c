@@ -115,8 +115,7 @@ static void run(uint64_t seed) {
   hs_free(s);
 }
 
-static void damaged_messages_crash_no_node(void **state) {
-  (void)state;
+static void damaged_messages_crash_no_node(void **) {
   uint64_t seeds = te_size(SETUPS, SEEDS);
   for (uint64_t seed = 1; seed <= seeds; seed += te_stride()) run(seed);
 }

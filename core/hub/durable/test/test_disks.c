@@ -49,8 +49,7 @@ static void cut_logs(sc *s, const char *nodes) {
   }
 }
 
-static void a_node_with_a_short_log_settles_no_claim(void **state) {
-  (void)state;
+static void a_node_with_a_short_log_settles_no_claim(void **) {
   for (int kind = 0; kind < SC_KINDS; kind++) {
     sc *s = with_a_counter(sc_kinds[kind], 0);
     remember_disks(s, "0");
@@ -67,8 +66,7 @@ static void a_node_with_a_short_log_settles_no_claim(void **state) {
   }
 }
 
-static void a_cluster_of_short_logs_continues_and_reports_it(void **state) {
-  (void)state;
+static void a_cluster_of_short_logs_continues_and_reports_it(void **) {
   for (int kind = 0; kind < SC_KINDS; kind++) {
     sc *s = with_a_counter(sc_kinds[kind], 0);
     remember_disks(s, "02");
@@ -86,8 +84,7 @@ static void a_cluster_of_short_logs_continues_and_reports_it(void **state) {
 }
 
 /* Only node 2 remembers the last claim, and it has no copy. */
-static void copies_from_before_a_lost_claim_are_kept(void **state) {
-  (void)state;
+static void copies_from_before_a_lost_claim_are_kept(void **) {
   sc *s = with_a_counter(SC_TWO_OF_THREE, 0);
   remember_disks(s, "01");
   ph_handle *handle = hs_row(s->w, 0, s->id)->reg->writer->handle;
@@ -103,8 +100,7 @@ static void copies_from_before_a_lost_claim_are_kept(void **state) {
   sc_free(s);
 }
 
-static void short_logs_win_against_a_node_that_was_away(void **state) {
-  (void)state;
+static void short_logs_win_against_a_node_that_was_away(void **) {
   sc *s = with_a_counter(SC_TWO_OF_THREE, 0);
   sc_crash(s, "1");
   sc_count_to(s, 0, 3, 6);
@@ -144,8 +140,7 @@ static size_t rows_on_disks(const sc *s) {
   return rows;
 }
 
-static void a_damaged_copy_is_replaced_while_its_child_sleeps(void **state) {
-  (void)state;
+static void a_damaged_copy_is_replaced_while_its_child_sleeps(void **) {
   for (int i = 0; i < 2 * SC_KINDS; i++) {
     int node = i & 1;
     sc *s = with_sleeping_rows(sc_kinds[i / 2]);
@@ -163,8 +158,7 @@ static void a_damaged_copy_is_replaced_while_its_child_sleeps(void **state) {
   }
 }
 
-static void a_repair_waits_for_room_and_continues_after_a_crash(void **state) {
-  (void)state;
+static void a_repair_waits_for_room_and_continues_after_a_crash(void **) {
   sc *s = with_sleeping_rows(SC_TWO_OF_THREE);
   lose_a_row(s, 1);
   sc_crash(s, "02");
@@ -188,8 +182,7 @@ static bool is_claiming(hs *w, void *scenario) {
 }
 
 /* Damaged rows leave remains, which also prevent a fresh state. A damaged state leaves none. */
-static void a_claim_begins_again_when_its_copy_is_damaged(void **state) {
-  (void)state;
+static void a_claim_begins_again_when_its_copy_is_damaged(void **) {
   for (int loses_state = 0; loses_state < 2; loses_state++) {
     sc *s = with_sleeping_rows(SC_TWO_OF_THREE);
     sc_crash(s, "012");

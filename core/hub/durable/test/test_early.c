@@ -15,26 +15,22 @@ typedef struct world {
 
 static world w;
 
-static void reply_with_count(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void reply_with_count(void *, hs_kid *k, ph_msg *m) {
   if (m->cls != PH_C_CALL) return;
   ph_hub_reply(k->proc, m->ref, hs_number_msg(k->proc->sys, PH_C_REPLY, ++k->heard));
 }
 
-static bool is_idle(void *ctx, hs_kid *k, uint64_t *wake_at) {
-  (void)ctx, (void)k;
+static bool is_idle(void *, hs_kid *, uint64_t *wake_at) {
   *wake_at = w.wake_at;
   return true;
 }
 
-static void count_note(void *ctx, hs_node *n, const char *what, const char *about, size_t len) {
-  (void)ctx, (void)n, (void)about, (void)len;
+static void count_note(void *, hs_node *, const char *what, const char *, size_t) {
   w.inherited += strcmp(what, "a handle inherits an early claim") == 0;
   w.released += strcmp(what, "an early claim is released") == 0;
 }
 
-static int begin(void **state) {
-  (void)state;
+static int begin(void **) {
   hs *s = hs_new(1);
   w = (world){.s = s, .id = -1, .wake_at = UINT64_MAX};
   s->hooks = (hs_hooks){.message = reply_with_count, .is_idle = is_idle, .note = count_note};
@@ -51,8 +47,7 @@ static int begin(void **state) {
   return 0;
 }
 
-static int end(void **state) {
-  (void)state;
+static int end(void **) {
   hs_free(w.s);
   return 0;
 }
@@ -106,8 +101,7 @@ static void close_session(int node) {
   (void)execute((ph_db_head){.type = PH_DB_WRITE, .session = OUTSIDER, .batch = 1}, op);
 }
 
-static bool has_due(hs *s, void *due) {
-  (void)s;
+static bool has_due(hs *, void *due) {
   ph_db_row row = child_row();
   return row.kind == PH_DB_CHILD && row.x == *(const int64_t *)due;
 }
@@ -123,8 +117,7 @@ static void begin_call(hs_call *c, int node, const char *fn) {
   hs_call_begin(c);
 }
 
-static bool is_over(hs *s, void *call) {
-  (void)s;
+static bool is_over(hs *, void *call) {
   return !((const hs_call *)call)->busy;
 }
 
@@ -149,8 +142,7 @@ static void create_sleeper(void) {
 
 /* ---- Tests */
 
-static void a_new_child_and_a_sleeper_inherit_the_claim_of_their_lookup(void **state) {
-  (void)state;
+static void a_new_child_and_a_sleeper_inherit_the_claim_of_their_lookup(void **) {
   assert_int_equal(call("ok"), 1);
   assert_int_equal(w.inherited, 1);
   await_due(PH_DB_NEVER);
@@ -160,16 +152,14 @@ static void a_new_child_and_a_sleeper_inherit_the_claim_of_their_lookup(void **s
   assert_int_equal(w.released, 0);
 }
 
-static void other_children_than_actors_get_no_early_claim(void **state) {
-  (void)state;
+static void other_children_than_actors_get_no_early_claim(void **) {
   w.s->has_actors = false;
   create_sleeper();
   assert_int_equal(call("ok"), 2);
   assert_int_equal(w.inherited + w.released, 0);
 }
 
-static void nothing_runs_before_the_claim_is_confirmed(void **state) {
-  (void)state;
+static void nothing_runs_before_the_claim_is_confirmed(void **) {
   hs_call c;
   faults()->warns = 1;
   begin_call(&c, CALLER, "ok");
@@ -179,8 +169,7 @@ static void nothing_runs_before_the_claim_is_confirmed(void **state) {
   assert_int_equal(finish_call(&c), 1);
 }
 
-static void a_call_that_is_over_before_the_answer_starts_nothing(void **state) {
-  (void)state;
+static void a_call_that_is_over_before_the_answer_starts_nothing(void **) {
   hs_call c;
   hs_away(w.s, ARBITER, 700);
   begin_call(&c, CALLER, "ok");
@@ -209,8 +198,7 @@ static int64_t call_from_arbiter(const char *fn) {
   return finish_call(&c);
 }
 
-static void a_crash_of_the_arbiter_deletes_its_reservation(void **state) {
-  (void)state;
+static void a_crash_of_the_arbiter_deletes_its_reservation(void **) {
   reserve_in_vain();
   hs_crash(w.s, ARBITER);
   hs_ms(w.s, 3 * PATIENCE_MS);
@@ -218,24 +206,21 @@ static void a_crash_of_the_arbiter_deletes_its_reservation(void **state) {
   assert_int_equal(call(NULL), PH_ENOCHILD);
 }
 
-static void the_next_call_uses_a_reservation(void **state) {
-  (void)state;
+static void the_next_call_uses_a_reservation(void **) {
   reserve_in_vain();
   assert_int_equal(call_from_arbiter("ok"), 1);
   assert_int_equal(w.inherited, 1);
   assert_int_equal(w.released, 0);
 }
 
-static void a_reservation_does_not_decide_the_spec_of_a_later_call(void **state) {
-  (void)state;
+static void a_reservation_does_not_decide_the_spec_of_a_later_call(void **) {
   reserve_in_vain();
   assert_int_equal(call_from_arbiter("slow"), 1);
   assert_int_equal(PH_FIRST(hs_kid, &w.s->n[ARBITER].kids, list)->kind, 's');
   assert_int_equal(w.s->starts[w.id], 1);
 }
 
-static void a_start_that_comes_after_its_reservation_succeeds(void **state) {
-  (void)state;
+static void a_start_that_comes_after_its_reservation_succeeds(void **) {
   hs_call c;
   begin_call(&c, CALLER, "ok");
   hs_ms(w.s, 1);
@@ -245,16 +230,14 @@ static void a_start_that_comes_after_its_reservation_succeeds(void **state) {
   assert_int_equal(c.attempt.tries, 0);
 }
 
-static void a_failed_first_start_is_reported_and_leaves_no_row(void **state) {
-  (void)state;
+static void a_failed_first_start_is_reported_and_leaves_no_row(void **) {
   assert_int_equal(call("fail"), PH_ESTARTFAILED);
   assert_int_equal(w.inherited, 1);
   assert_int_equal(child_row().kind, 0);
   assert_int_equal(call("ok"), 1);
 }
 
-static void a_sleeper_whose_code_the_arbiter_lacks_runs_on_another_node(void **state) {
-  (void)state;
+static void a_sleeper_whose_code_the_arbiter_lacks_runs_on_another_node(void **) {
   w.s->n[ARBITER].lacks = HS_KIND('s');
   assert_int_equal(call("slow"), 1);
   await_due(PH_DB_NEVER);
@@ -266,8 +249,7 @@ static void a_sleeper_whose_code_the_arbiter_lacks_runs_on_another_node(void **s
 }
 
 /* The arbiter leaves during the claim, so it starts no child. */
-static void a_sleeper_keeps_its_timer_if_its_claim_is_not_used(void **state) {
-  (void)state;
+static void a_sleeper_keeps_its_timer_if_its_claim_is_not_used(void **) {
   hs_call c;
   w.wake_at = ph_wall(&w.s->n[ARBITER].env) + PATIENCE_MS;
   create_sleeper();
@@ -285,8 +267,7 @@ static void a_sleeper_keeps_its_timer_if_its_claim_is_not_used(void **state) {
 }
 
 /* The start of the instance has ended, but it ignores the signal, and may still save. */
-static void a_lookup_claims_no_row_that_a_handle_holds(void **state) {
-  (void)state;
+static void a_lookup_claims_no_row_that_a_handle_holds(void **) {
   hs_call c;
   w.s->sleep_after = 0;
   assert_int_equal(call("deaf"), 1);
@@ -303,8 +284,7 @@ static void a_lookup_claims_no_row_that_a_handle_holds(void **state) {
 }
 
 /* The requester is stalled between the creation of its row and its request to the arbiter. */
-static void a_lookup_leaves_a_row_that_is_being_started(void **state) {
-  (void)state;
+static void a_lookup_leaves_a_row_that_is_being_started(void **) {
   hs_op op;
   hs_call c;
   assert_int_equal(hs_start(w.s, CALLER, &op, w.id, 1, "fail", "transient"), 0);
@@ -326,13 +306,10 @@ static void a_lookup_leaves_a_row_that_is_being_started(void **state) {
   assert_int_equal(owner, session_of(CALLER));
 }
 
-static void ignore_result(ph_hub *h, ph_query *q, int result) {
-  (void)h, (void)q, (void)result;
-}
+static void ignore_result(ph_hub *, ph_query *, int) {}
 
 /* A claim that is retried during a leave may be queued on either side of the close. */
-static void no_claim_gives_a_row_to_a_session_that_its_batch_has_closed(void **state) {
-  (void)state;
+static void no_claim_gives_a_row_to_a_session_that_its_batch_has_closed(void **) {
   create_sleeper();
   for (int node = ARBITER; node <= CALLER; node++) {
     ph_hub *h = w.s->n[node].hub;
@@ -348,8 +325,7 @@ static void no_claim_gives_a_row_to_a_session_that_its_batch_has_closed(void **s
   }
 }
 
-static void a_reservation_ends_with_its_session(void **state) {
-  (void)state;
+static void a_reservation_ends_with_its_session(void **) {
   hs_call c;
   begin_call(&c, CALLER, "ok");
   hs_ms(w.s, 1);
@@ -382,8 +358,7 @@ static void no_write_is_lost_whenever_the_session_closes(void **state) {
     }
 }
 
-static void a_claim_without_a_load_reads_its_row_afterwards(void **state) {
-  (void)state;
+static void a_claim_without_a_load_reads_its_row_afterwards(void **) {
   faults()->is_pooled = true;
   create_sleeper();
   assert_int_equal(call("ok"), 2);
@@ -407,8 +382,7 @@ static void a_sleeper_answers_once_its_row_has_recovered(void **state) {
   }
 }
 
-static void a_damaged_offer_is_ignored(void **state) {
-  (void)state;
+static void a_damaged_offer_is_ignored(void **) {
   ph_hub *h = w.s->n[ARBITER].hub;
   ph_origin whole = {hs_spec(w.s, h, "ok", "transient"), hs_metadata(h, "tag", 3)};
   ph_buf b;

@@ -78,8 +78,7 @@ static void assert_no_report(sc *s) {
   assert_int_equal(s->conflicts + s->replicas_lost + s->majority_lost + s->errors, 0);
 }
 
-static void directories_without_forks_get_voters_and_report_nothing(void **state) {
-  (void)state;
+static void directories_without_forks_get_voters_and_report_nothing(void **) {
   sc *s = with_a_count(3);
   leave_empty_rosters(s, "012");
   start(s, "012");
@@ -90,8 +89,7 @@ static void directories_without_forks_get_voters_and_report_nothing(void **state
 }
 
 /* The side that has claimed last continues. Node 0 proposes the roster. */
-static void a_fork_is_reported_and_kept(void **state) {
-  (void)state;
+static void a_fork_is_reported_and_kept(void **) {
   for (int is_on_proposer = 0; is_on_proposer < 2; is_on_proposer++) {
     sc *s = with_a_fork();
     if (is_on_proposer) {
@@ -109,8 +107,7 @@ static void a_fork_is_reported_and_kept(void **state) {
 }
 
 /* The hub resumes without a node that was lost before its last members went down. */
-static void a_node_that_has_missed_the_first_roster_reports_its_fork(void **state) {
-  (void)state;
+static void a_node_that_has_missed_the_first_roster_reports_its_fork(void **) {
   sc *s = with_a_fork();
   leave_empty_rosters(s, "012");
   sc_heal(s);
@@ -125,8 +122,7 @@ static void a_node_that_has_missed_the_first_roster_reports_its_fork(void **stat
   sc_free(s);
 }
 
-static void a_node_that_was_only_down_reports_nothing(void **state) {
-  (void)state;
+static void a_node_that_was_only_down_reports_nothing(void **) {
   sc *s = with_a_count(3);
   leave_empty_rosters(s, "1");
   sc_count_to(s, 0, 1, 2);
@@ -139,8 +135,7 @@ static void a_node_that_was_only_down_reports_nothing(void **state) {
   sc_free(s);
 }
 
-static void a_minority_gets_no_first_roster_and_names_the_absent_nodes(void **state) {
-  (void)state;
+static void a_minority_gets_no_first_roster_and_names_the_absent_nodes(void **) {
   sc *s = with_a_fork();
   leave_empty_rosters(s, "012");
   start(s, "1");
@@ -154,8 +149,7 @@ static void a_minority_gets_no_first_roster_and_names_the_absent_nodes(void **st
 }
 
 /* Such an end was all that a stop left of a child: no claim was marked as deleted. */
-static void a_child_whose_start_has_ended_stays_stopped(void **state) {
-  (void)state;
+static void a_child_whose_start_has_ended_stays_stopped(void **) {
   sc *s = with_a_count(3);
   force_roster(s, "012", "");
   for (char node = '0'; node <= '2'; node++) ph__durable_closes(hub_of(s, node));
@@ -171,8 +165,7 @@ static void a_child_whose_start_has_ended_stays_stopped(void **state) {
 }
 
 /* Node 2 runs 0.10.0, which would write under its empty roster. The others would be a majority. */
-static void nodes_wait_beside_a_member_of_0_10_without_voters(void **state) {
-  (void)state;
+static void nodes_wait_beside_a_member_of_0_10_without_voters(void **) {
   sc *s = with_a_count(3);
   leave_empty_rosters(s, "012");
   s->w->releases_behind = PH_RELEASE - PH_RELEASE_0_10;

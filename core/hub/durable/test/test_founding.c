@@ -22,8 +22,7 @@ static sc *with_an_emptied_node(void) {
   return s;
 }
 
-static void an_empty_node_waits_for_the_nodes_that_it_is_to_join(void **state) {
-  (void)state;
+static void an_empty_node_waits_for_the_nodes_that_it_is_to_join(void **) {
   hs_call c;
   sc *s = with_an_emptied_node();
   increment_on_demand(s, 2, &c);
@@ -38,8 +37,7 @@ static void an_empty_node_waits_for_the_nodes_that_it_is_to_join(void **state) {
   sc_free(s);
 }
 
-static void an_empty_seed_waits_for_the_nodes_that_join_it(void **state) {
-  (void)state;
+static void an_empty_seed_waits_for_the_nodes_that_join_it(void **) {
   hs_call c;
   sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
   s->seeds = "2";
@@ -59,8 +57,7 @@ static void an_empty_seed_waits_for_the_nodes_that_join_it(void **state) {
   sc_free(s);
 }
 
-static void two_halves_that_are_both_quorums_found_no_clusters(void **state) {
-  (void)state;
+static void two_halves_that_are_both_quorums_found_no_clusters(void **) {
   hs_call calls[2];
   sc *s = sc_new(4, SC_TWO_OF_THREE, SC_ALWAYS);
   for (int i = 0; i < 4; i++) {
@@ -77,13 +74,11 @@ static void two_halves_that_are_both_quorums_found_no_clusters(void **state) {
   sc_free(s);
 }
 
-static bool node_1_has_a_link(hs *w, void *arg) {
-  (void)arg;
+static bool node_1_has_a_link(hs *w, void *) {
   return ph_sys_node_named(&w->n[1].node.sys, w->n[0].name, strlen(w->n[0].name)) != NULL;
 }
 
-static void a_node_that_is_lost_before_the_hubs_have_met_has_not_answered(void **state) {
-  (void)state;
+static void a_node_that_is_lost_before_the_hubs_have_met_has_not_answered(void **) {
   sc *s = sc_new(2, SC_ANY_SIDE, SC_ALWAYS);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 5);
@@ -103,8 +98,7 @@ static void a_node_that_is_lost_before_the_hubs_have_met_has_not_answered(void *
   sc_free(s);
 }
 
-static void a_cluster_founded_by_timeout_gives_way_and_keeps_its_state(void **state) {
-  (void)state;
+static void a_cluster_founded_by_timeout_gives_way_and_keeps_its_state(void **) {
   hs_call c;
   sc *s = with_an_emptied_node();
   s->w->n[2].hub->cfg.founding_size = 1;
@@ -135,8 +129,7 @@ static void want_cluster(sc *s, const char *nodes) {
   hs_ms(s->w, 3 * FOUNDING_TIMEOUT_MS);
 }
 
-static void a_node_that_restarts_while_it_is_cut_off_founds_no_cluster(void **state) {
-  (void)state;
+static void a_node_that_restarts_while_it_is_cut_off_founds_no_cluster(void **) {
   static const char *const strategies[] = {SC_DEFAULT, SC_ANY_SIDE, "static_quorum quorum_size=2",
                                            "majority_quorum"};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
@@ -156,8 +149,7 @@ static void a_node_that_restarts_while_it_is_cut_off_founds_no_cluster(void **st
   }
 }
 
-static void half_of_the_join_list_founds_only_if_the_operator_says_so(void **state) {
-  (void)state;
+static void half_of_the_join_list_founds_only_if_the_operator_says_so(void **) {
   for (uint32_t size = 0; size <= 2; size++) {
     sc *s = sc_apart(4, SC_DEFAULT, SC_MEMORY);
     for (int i = 0; i < 2; i++) s->w->n[i].hub->cfg.founding_size = size;
@@ -184,8 +176,7 @@ static sc *split_from_the_start(const char *seeds, const char *sides, uint32_t f
   return s;
 }
 
-static void nodes_outside_the_join_list_make_no_majority(void **state) {
-  (void)state;
+static void nodes_outside_the_join_list_make_no_majority(void **) {
   static const struct {
     const char *seeds, *sides, *founders;
   } cases[] = {{"01", "02|134", ""},    {"34", "03|124", ""},   {"0", "01|234", "01"},
@@ -205,8 +196,7 @@ static void nodes_outside_the_join_list_make_no_majority(void **state) {
   }
 }
 
-static void a_stale_seed_is_forgotten_at_any_member(void **state) {
-  (void)state;
+static void a_stale_seed_is_forgotten_at_any_member(void **) {
   sc *s = split_from_the_start("01", "0234|1", 0);
   sc_crash(s, "1");
   assert_false(has_roster(s, 0));
@@ -217,8 +207,7 @@ static void a_stale_seed_is_forgotten_at_any_member(void **state) {
 }
 
 /* The partition outlasts the time for which the majority counts its lost members. */
-static void of_a_partition_only_the_majority_founds_whatever_the_founding_size(void **state) {
-  (void)state;
+static void of_a_partition_only_the_majority_founds_whatever_the_founding_size(void **) {
   for (uint32_t size = 0; size <= 2; size++) {
     sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
     sc_partition(s, "01|234");
@@ -233,8 +222,7 @@ static void of_a_partition_only_the_majority_founds_whatever_the_founding_size(v
   }
 }
 
-static void crashes_that_are_far_apart_do_not_add_up(void **state) {
-  (void)state;
+static void crashes_that_are_far_apart_do_not_add_up(void **) {
   sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
   forget_join_lists(s);
   sc_crash(s, "34");
@@ -245,13 +233,11 @@ static void crashes_that_are_far_apart_do_not_add_up(void **state) {
   sc_free(s);
 }
 
-static bool node_2_knows_the_cluster(hs *w, void *arg) {
-  (void)arg;
+static bool node_2_knows_the_cluster(hs *w, void *) {
   return w->n[2].hub->durable.cluster.id != 0;
 }
 
-static void a_minority_does_not_replace_a_founder_whose_roster_it_has_missed(void **state) {
-  (void)state;
+static void a_minority_does_not_replace_a_founder_whose_roster_it_has_missed(void **) {
   sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   ph_hub_want_cluster(s->w->n[0].hub);
   assert_true(hs_until(s->w, node_2_knows_the_cluster, NULL, SC_PATIENCE_MS));
@@ -267,8 +253,7 @@ static void a_minority_does_not_replace_a_founder_whose_roster_it_has_missed(voi
 
 /* ---- Two clusters meet */
 
-static void two_established_clusters_refuse_each_other(void **state) {
-  (void)state;
+static void two_established_clusters_refuse_each_other(void **) {
   sc *s = sc_apart(4, SC_ANY_SIDE, SC_ALWAYS);
   forget_join_lists(s);
   sc_partition(s, "01|23");
@@ -288,15 +273,13 @@ static void two_established_clusters_refuse_each_other(void **state) {
 
 static int frames_before_use[2];
 
-static bool use_at_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
-  (void)ctx, (void)peer, (void)p, (void)len;
+static bool use_at_frame(void *, hs_node *n, uint64_t, const uint8_t *, size_t) {
   if (frames_before_use[n - n->s->n]-- == 0) ph__cluster_use(n->hub);
   return false;
 }
 
 /* Each may have decided that the other one gives way. */
-static void two_new_clusters_merge_if_they_are_first_used_while_they_meet(void **state) {
-  (void)state;
+static void two_new_clusters_merge_if_they_are_first_used_while_they_meet(void **) {
   for (int i = 0; i < 16; i++) {
     sc *s = sc_apart(2, SC_ANY_SIDE, SC_ALWAYS);
     forget_join_lists(s);
@@ -313,8 +296,7 @@ static void two_new_clusters_merge_if_they_are_first_used_while_they_meet(void *
   }
 }
 
-static void a_cluster_with_a_quorum_and_writes_never_gives_way(void **state) {
-  (void)state;
+static void a_cluster_with_a_quorum_and_writes_never_gives_way(void **) {
   sc *s = sc_new(5, SC_ANY_SIDE, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -350,8 +332,7 @@ static sc *with_a_missed_node(sc_storage storage) {
   return s;
 }
 
-static void a_single_node_keeps_its_states_if_others_have_founded_without_it(void **state) {
-  (void)state;
+static void a_single_node_keeps_its_states_if_others_have_founded_without_it(void **) {
   sc *s = with_a_missed_node(SC_ALWAYS);
   assert_int_equal(ph_hub_readiness(s->w->n[0].hub), PH_REFUSED);
   assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 5);
@@ -364,8 +345,7 @@ static void a_single_node_keeps_its_states_if_others_have_founded_without_it(voi
   sc_free(s);
 }
 
-static void without_a_storage_nodes_give_way_to_the_one_that_they_have_missed(void **state) {
-  (void)state;
+static void without_a_storage_nodes_give_way_to_the_one_that_they_have_missed(void **) {
   sc *s = with_a_missed_node(SC_MEMORY);
   sc_await_view(s, "012");
   assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 2);
@@ -374,8 +354,7 @@ static void without_a_storage_nodes_give_way_to_the_one_that_they_have_missed(vo
 }
 
 /* Nodes 1 and 2 return empty behind a partition, with or without node 0 in their `join` lists. */
-static void without_a_storage_the_younger_of_two_established_clusters_gives_way(void **state) {
-  (void)state;
+static void without_a_storage_the_younger_of_two_established_clusters_gives_way(void **) {
   for (int i = 0; i < 4; i++) {
     bool has_join_lists = i & 1, is_graceful = i & 2;
     sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
@@ -417,8 +396,7 @@ static sc *with_rivals(void) {
 }
 
 /* Its `join` list names both clusters, and the other one answers first. */
-static void a_restarted_node_returns_to_its_own_of_two_clusters(void **state) {
-  (void)state;
+static void a_restarted_node_returns_to_its_own_of_two_clusters(void **) {
   sc *s = with_rivals();
   ph_memnet_delay(s->w->net, 0, 1, 50000, 50000);
   for (char node[] = "0"; *node < '2'; ++*node) {
@@ -432,13 +410,11 @@ static void a_restarted_node_returns_to_its_own_of_two_clusters(void **state) {
   sc_free(s);
 }
 
-static bool joins_node_2(void *ctx, const ph_nodeent *other) {
-  (void)ctx;
+static bool joins_node_2(void *, const ph_nodeent *other) {
   return strcmp(other->name, "n2@sim") == 0;
 }
 
-static void a_new_node_stays_out_until_it_can_tell_its_cluster(void **state) {
-  (void)state;
+static void a_new_node_stays_out_until_it_can_tell_its_cluster(void **) {
   sc *s = with_rivals();
   sc_restart(s, "4");
   hs_ms(s->w, SC_SILENCE_MS);
@@ -450,8 +426,7 @@ static void a_new_node_stays_out_until_it_can_tell_its_cluster(void **state) {
   sc_free(s);
 }
 
-static void a_provisional_cluster_gives_way_also_to_that_of_a_former_member(void **state) {
-  (void)state;
+static void a_provisional_cluster_gives_way_also_to_that_of_a_former_member(void **) {
   sc *s = sc_apart(4, SC_ANY_SIDE, SC_MEMORY);
   forget_join_lists(s);
   sc_await_view(s, "0");

@@ -32,8 +32,7 @@ static void assert_only_server_keeps_states(sc *s, int server) {
   assert_int_equal(ph_hub_single_copies(h), 0);
 }
 
-static void a_server_goes_on_after_a_guest_has_crashed(void **state) {
-  (void)state;
+static void a_server_goes_on_after_a_guest_has_crashed(void **) {
   for (int is_founded = 0; is_founded < 2; is_founded++) {
     sc *s = with_a_server(2);
     if (is_founded) sc_start(s, 1);
@@ -49,8 +48,7 @@ static void a_server_goes_on_after_a_guest_has_crashed(void **state) {
   }
 }
 
-static void a_guest_that_has_crashed_holds_up_no_founding(void **state) {
-  (void)state;
+static void a_guest_that_has_crashed_holds_up_no_founding(void **) {
   sc *s = with_a_server(2);
   start_without_storage(s, "0");
   sc_crash(s, "0");
@@ -60,8 +58,7 @@ static void a_guest_that_has_crashed_holds_up_no_founding(void **state) {
   sc_free(s);
 }
 
-static void guests_take_nothing_from_a_server_that_restarts(void **state) {
-  (void)state;
+static void guests_take_nothing_from_a_server_that_restarts(void **) {
   for (int is_graceful = 0; is_graceful < 2; is_graceful++) {
     sc *s = with_a_server(3);
     sc_start(s, 2);
@@ -79,8 +76,7 @@ static void guests_take_nothing_from_a_server_that_restarts(void **state) {
   }
 }
 
-static void a_guest_that_holds_a_register_claims_without_a_vote(void **state) {
-  (void)state;
+static void a_guest_that_holds_a_register_claims_without_a_vote(void **) {
   sc *s = with_a_server(2);
   sc_start(s, 1);
   start_without_storage(s, "0");
@@ -89,8 +85,7 @@ static void a_guest_that_holds_a_register_claims_without_a_vote(void **state) {
   sc_free(s);
 }
 
-static void a_node_that_has_got_its_vote_beside_0_10_keeps_it(void **state) {
-  (void)state;
+static void a_node_that_has_got_its_vote_beside_0_10_keeps_it(void **) {
   sc *s = with_a_server(3);
   sc_start(s, 2);
   s->w->releases_behind = PH_RELEASE - PH_RELEASE_0_10;

@@ -58,8 +58,7 @@ static void await(bool (*condition)(hs *, void *)) {
   assert_true(hs_until(run.s->w, condition, NULL, SC_PATIENCE_MS));
 }
 
-static bool others_vote(hs *w, void *arg) {
-  (void)w, (void)arg;
+static bool others_vote(hs *, void *) {
   for (int i = 2; i < 5; i++)
     if (!hub(i)->durable.peers.self->voter) return false;
   return true;
@@ -112,15 +111,13 @@ static void damage_majority_that_ran_it(void) {
   await(others_vote);
 }
 
-static bool has_met_pair(hs *w, void *arg) {
-  (void)w, (void)arg;
+static bool has_met_pair(hs *, void *) {
   for (int i = 0; i < 2; i++)
     if (!ph__peer(hub(2), hub(i)->durable.peers.self->status.id)) return false;
   return true;
 }
 
-static bool has_registries_of_pair(hs *w, void *arg) {
-  (void)w, (void)arg;
+static bool has_registries_of_pair(hs *, void *) {
   for (int i = 0; i < 2; i++) {
     const ph_peer *p = ph__peer(hub(2), hub(i)->durable.peers.self->status.id);
     if (!p || !p->member || !p->member->rows_ok) return false;
@@ -238,39 +235,32 @@ static void check_histories(void (*make_imports)(void)) {
   assert_true(waited > 0);
 }
 
-static void the_pair_is_damaged(void **state) {
-  (void)state;
+static void the_pair_is_damaged(void **) {
   check_histories(damage_pair);
 }
 
-static void the_claiming_node_has_not_met_the_importers(void **state) {
-  (void)state;
+static void the_claiming_node_has_not_met_the_importers(void **) {
   check_histories(damage_pair_unseen);
 }
 
-static void the_cluster_has_lost_claims_before(void **state) {
-  (void)state;
+static void the_cluster_has_lost_claims_before(void **) {
   check_histories(damage_pair_long_after_a_loss);
 }
 
-static void all_claims_are_lost(void **state) {
-  (void)state;
+static void all_claims_are_lost(void **) {
   check_histories(damage_all);
 }
 
-static void a_lost_majority_has_run_an_accepted_start(void **state) {
-  (void)state;
+static void a_lost_majority_has_run_an_accepted_start(void **) {
   check_histories(damage_majority_that_ran_it);
 }
 
-static void the_importers_come_from_another_cluster(void **state) {
-  (void)state;
+static void the_importers_come_from_another_cluster(void **) {
   check_histories(join_another_cluster);
 }
 
 /* The others may not know the counter's start then, and give it a new one. */
-static void the_importers_fail_before_their_registry_arrives(void **state) {
-  (void)state;
+static void the_importers_fail_before_their_registry_arrives(void **) {
   int unknown = 0;
   for (uint64_t i = 0; i < HISTORIES; i += te_stride()) {
     hs_op op;
@@ -296,8 +286,7 @@ static void the_importers_fail_before_their_registry_arrives(void **state) {
 }
 
 /* As in a record from before 0.7.0. */
-static void importers_without_a_horizon_may_have_any_child(void **state) {
-  (void)state;
+static void importers_without_a_horizon_may_have_any_child(void **) {
   sc *s = found();
   count();
   damage("01234");
@@ -310,8 +299,7 @@ static void importers_without_a_horizon_may_have_any_child(void **state) {
 }
 
 /* Node 2 claims the counter, and hears from the others that both ids of its pair are dead. */
-static void the_news_of_a_death_names_the_importers(void **state) {
-  (void)state;
+static void the_news_of_a_death_names_the_importers(void **) {
   sc *s = found();
   count();
   sc_crash(s, "01");
@@ -325,8 +313,7 @@ static void the_news_of_a_death_names_the_importers(void **state) {
 }
 
 /* Node 0 has the counter's only copy, and node 4 has only older children. */
-static void one_horizon_of_two_is_enough_to_wait(void **state) {
-  (void)state;
+static void one_horizon_of_two_is_enough_to_wait(void **) {
   sc *s = found();
   for (int i = 0; i < 5; i++) ph_memnet_skew(s->w->net, i, 0);
   int counter = s->id;
@@ -347,8 +334,7 @@ static void one_horizon_of_two_is_enough_to_wait(void **state) {
 }
 
 /* The import has no start, so node 0 takes its horizon from its fast clock. */
-static void an_arbiter_learns_a_horizon_that_it_has_missed(void **state) {
-  (void)state;
+static void an_arbiter_learns_a_horizon_that_it_has_missed(void **) {
   sc *s = found();
   count();
   ph_memnet_skew(s->w->net, 0, INT64_C(2) * 365 * 24 * HOUR_MS);

@@ -25,8 +25,7 @@ static size_t copies_on(const sc *s, int node) {
   return ph__claims_naming(s->w->n[0].hub, id_of(s, node));
 }
 
-static void a_slow_or_silent_second_is_replaced_for_children_that_are_written(void **state) {
-  (void)state;
+static void a_slow_or_silent_second_is_replaced_for_children_that_are_written(void **) {
   for (int is_silent = 0; is_silent < 2; is_silent++) {
     sc *s = begin(SC_TWO_OF_THREE);
     size_t before = copies_on(s, 1);
@@ -43,8 +42,7 @@ static void a_slow_or_silent_second_is_replaced_for_children_that_are_written(vo
   }
 }
 
-static void a_claim_does_not_wait_for_a_silent_second(void **state) {
-  (void)state;
+static void a_claim_does_not_wait_for_a_silent_second(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
   sc_blackhole(s, "02|1");
@@ -53,8 +51,7 @@ static void a_claim_does_not_wait_for_a_silent_second(void **state) {
 }
 
 /* Node 2 has nothing to write, so only a probe that reaches its disk shows that it is no faster. */
-static void a_pair_stays_while_no_other_disk_is_faster(void **state) {
-  (void)state;
+static void a_pair_stays_while_no_other_disk_is_faster(void **) {
   for (int first_slow = 0; first_slow < 2; first_slow++) {
     sc *s = begin(SC_TWO_OF_THREE);
     uint64_t counter = epoch(s).counter;
@@ -65,8 +62,7 @@ static void a_pair_stays_while_no_other_disk_is_faster(void **state) {
   }
 }
 
-static void a_large_copy_is_not_taken_for_slowness(void **state) {
-  (void)state;
+static void a_large_copy_is_not_taken_for_slowness(void **) {
   enum { SIZE = 3 << 20 };
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
@@ -85,8 +81,7 @@ static void a_large_copy_is_not_taken_for_slowness(void **state) {
   sc_free(s);
 }
 
-static void a_node_that_has_recovered_is_used_again(void **state) {
-  (void)state;
+static void a_node_that_has_recovered_is_used_again(void **) {
   sc *s = begin(SC_TWO_OF_THREE);
   s->w->n[1].disk.least_ms = SLOW_DISK_MS;
   sc_count_to(s, 0, 1, 2);
@@ -100,8 +95,7 @@ static void a_node_that_has_recovered_is_used_again(void **state) {
 
 /* Node 2 asks for the start, and nodes 0 and 1 have committed a write before all disks slow down.
  */
-static void a_start_that_outlasts_slow_disks_keeps_its_writes(void **state) {
-  (void)state;
+static void a_start_that_outlasts_slow_disks_keeps_its_writes(void **) {
   for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
     sc *s = sc_new(3, has_quorum ? SC_TWO_OF_THREE : SC_DEFAULT, SC_ALWAYS);
     ph_op_options usual = hs_options;
@@ -131,8 +125,7 @@ static void on_drained(ph_drain *d) {
   d->done = NULL;
 }
 
-static bool is_drained(hs *w, void *drain) {
-  (void)w;
+static bool is_drained(hs *, void *drain) {
   return !((ph_drain *)drain)->done;
 }
 
@@ -143,8 +136,7 @@ static void drain(sc *s, int node) {
   assert_int_equal(d.err, 0);
 }
 
-static void a_drain_moves_all_replicas_if_two_nodes_are_left(void **state) {
-  (void)state;
+static void a_drain_moves_all_replicas_if_two_nodes_are_left(void **) {
   for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
     sc *s = begin(has_quorum ? SC_TWO_OF_THREE : SC_DEFAULT);
     s->w->n[1].disk.least_ms = SLOW_DISK_MS;

@@ -10,8 +10,7 @@ static sc *with_count(int nodes, const char *strategy, sc_storage storage) {
   return s;
 }
 
-static void a_forgotten_pair_is_reported_by_hook_log_and_metric(void **state) {
-  (void)state;
+static void a_forgotten_pair_is_reported_by_hook_log_and_metric(void **) {
   sc *s = with_count(5, SC_THREE_OF_FIVE, SC_ALWAYS);
   sc_crash(s, "01");
   assert_int_equal(sc_read(s, 2, SC_SILENCE_MS), SC_NO_ANSWER);
@@ -26,8 +25,7 @@ static void a_forgotten_pair_is_reported_by_hook_log_and_metric(void **state) {
   sc_free(s);
 }
 
-static void a_node_that_was_down_learns_who_was_forgotten(void **state) {
-  (void)state;
+static void a_node_that_was_down_learns_who_was_forgotten(void **) {
   sc *s = with_count(5, SC_THREE_OF_FIVE, SC_ALWAYS);
   sc_crash(s, "012");
   sc_await_view(s, "34");
@@ -40,8 +38,7 @@ static void a_node_that_was_down_learns_who_was_forgotten(void **state) {
   sc_free(s);
 }
 
-static void a_dead_majority_is_reported_and_restarts_every_instance(void **state) {
-  (void)state;
+static void a_dead_majority_is_reported_and_restarts_every_instance(void **) {
   sc *s = with_count(3, SC_ANY_SIDE, SC_MEMORY);
   uint32_t starts = s->w->starts[s->id];
   sc_crash(s, "12");
@@ -54,16 +51,14 @@ static void a_dead_majority_is_reported_and_restarts_every_instance(void **state
   sc_free(s);
 }
 
-static bool has_roster(hs *w, void *arg) {
-  (void)arg;
+static bool has_roster(hs *w, void *) {
   return w->n[3].hub->durable.roster.number > 0;
 }
 
-static bool drop_status(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+static bool drop_status(void *, hs_node *n, uint64_t, const uint8_t *p, size_t len) {
   ph_reader r;
   uint32_t fields;
   uint64_t type;
-  (void)ctx, (void)peer;
   ph_reader_init(&r, p, len);
   return n->host == 3 && !ph_r_array(&r, &fields) && !ph_r_uint(&r, &type) && type == PH_H_STATUS;
 }
@@ -88,8 +83,7 @@ static sc *with_unmet_pair(const char *strategy, sc_storage storage, bool gets_n
   return s;
 }
 
-static void a_pair_that_was_never_met_is_awaited_by_name(void **state) {
-  (void)state;
+static void a_pair_that_was_never_met_is_awaited_by_name(void **) {
   sc *s = with_unmet_pair(SC_ANY_SIDE, SC_MEMORY, true);
   sc_restart(s, "2");
   sc_partition(s, "01|23");
@@ -101,8 +95,7 @@ static void a_pair_that_was_never_met_is_awaited_by_name(void **state) {
   sc_free(s);
 }
 
-static void a_pair_that_was_never_met_dies_when_its_names_return(void **state) {
-  (void)state;
+static void a_pair_that_was_never_met_dies_when_its_names_return(void **) {
   sc *s = with_unmet_pair(SC_ANY_SIDE, SC_MEMORY, true);
   sc_crash(s, "01");
   sc_heal(s);
@@ -130,14 +123,12 @@ static void forget_unnamed_pair(const char *strategy) {
   sc_free(s);
 }
 
-static void voters_whose_names_are_unknown_can_be_forgotten(void **state) {
-  (void)state;
+static void voters_whose_names_are_unknown_can_be_forgotten(void **) {
   forget_unnamed_pair(SC_ANY_SIDE);
   forget_unnamed_pair(SC_DEFAULT);
 }
 
-static void a_placeholder_takes_the_name_that_a_member_sends_later(void **state) {
-  (void)state;
+static void a_placeholder_takes_the_name_that_a_member_sends_later(void **) {
   sc *s = with_unmet_pair(SC_ANY_SIDE, SC_ALWAYS, false);
   sc_crash(s, "01");
   sc_restart(s, "2");
@@ -148,8 +139,7 @@ static void a_placeholder_takes_the_name_that_a_member_sends_later(void **state)
 }
 
 /* The old owner has the best copy that is left, but its write precedes the lost one. */
-static void an_owner_is_fenced_by_a_later_pair_that_is_lost(void **state) {
-  (void)state;
+static void an_owner_is_fenced_by_a_later_pair_that_is_lost(void **) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_MEMORY);
   sc_found(s);
   sc_handle *old = sc_put(s, 0, 1, 1, SC_PATIENCE_MS);
@@ -172,8 +162,7 @@ static void an_owner_is_fenced_by_a_later_pair_that_is_lost(void **state) {
   sc_free(s);
 }
 
-static void lazy_disks_are_awaited_together_and_their_loss_is_reported(void **state) {
-  (void)state;
+static void lazy_disks_are_awaited_together_and_their_loss_is_reported(void **) {
   sc *s = with_count(5, SC_THREE_OF_FIVE, SC_INTERVAL);
   sc_count_to(s, 0, 2, 3);
   sc_crash(s, "01");
@@ -186,8 +175,7 @@ static void lazy_disks_are_awaited_together_and_their_loss_is_reported(void **st
   sc_free(s);
 }
 
-static void a_lazy_node_that_has_not_crashed_is_enough(void **state) {
-  (void)state;
+static void a_lazy_node_that_has_not_crashed_is_enough(void **) {
   sc *s = with_count(3, SC_TWO_OF_THREE, SC_INTERVAL);
   sc_count_to(s, 0, 2, 3);
   sc_crash(s, "0");
@@ -206,8 +194,7 @@ static void accept_losses(sc *s, int node) {
   hs_ms(s->w, 2000);
 }
 
-static void an_acceptance_spares_an_earlier_loss_that_only_an_absent_node_knows(void **state) {
-  (void)state;
+static void an_acceptance_spares_an_earlier_loss_that_only_an_absent_node_knows(void **) {
   sc *s = with_count(3, SC_TWO_OF_THREE, SC_ALWAYS);
   lose(s, 2, "known");
   sc_partition(s, "01|2");
@@ -229,8 +216,7 @@ static void an_acceptance_spares_an_earlier_loss_that_only_an_absent_node_knows(
   sc_free(s);
 }
 
-static void losses_are_accepted_any_number_of_times(void **state) {
-  (void)state;
+static void losses_are_accepted_any_number_of_times(void **) {
   sc *s = with_count(3, SC_TWO_OF_THREE, SC_ALWAYS);
   for (int i = 0; i < 160; i++) {
     lose(s, 0, (char[]){(char)('!' + i / 2), 0});

@@ -3,8 +3,7 @@
 
 enum { MINUTE_MS = 60000, NO_WAITER = 0 /* the test polls */, SAVED = 5 };
 
-static void a_minority_commits_nothing(void **state) {
-  (void)state;
+static void a_minority_commits_nothing(void **) {
   for (sc_storage storage = SC_MEMORY; storage <= SC_ALWAYS; storage++) {
     sc *s = sc_new(3, SC_DEFAULT, storage);
     sc_start(s, 0);
@@ -22,8 +21,7 @@ static void a_minority_commits_nothing(void **state) {
   }
 }
 
-static void one_of_two_waits_until_the_crashed_one_is_forgotten(void **state) {
-  (void)state;
+static void one_of_two_waits_until_the_crashed_one_is_forgotten(void **) {
   sc *s = sc_new(2, SC_DEFAULT, SC_ALWAYS);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -36,8 +34,7 @@ static void one_of_two_waits_until_the_crashed_one_is_forgotten(void **state) {
   sc_free(s);
 }
 
-static void the_last_member_goes_on_after_graceful_leaves(void **state) {
-  (void)state;
+static void the_last_member_goes_on_after_graceful_leaves(void **) {
   sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 1);
@@ -50,8 +47,7 @@ static void the_last_member_goes_on_after_graceful_leaves(void **state) {
 
 /* Node 0 misses the leaves, and takes their new runs for the loss of a majority. Node 4 has joined
  * the later rosters, so the writes on the side of node 0 give way. */
-static void writes_under_a_roster_that_gives_way_are_reported(void **state) {
-  (void)state;
+static void writes_under_a_roster_that_gives_way_are_reported(void **) {
   sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
   sc_partition(s, "0123|4");
   sc_await_view(s, "0123");
@@ -74,8 +70,7 @@ static void writes_under_a_roster_that_gives_way_are_reported(void **state) {
 }
 
 /* Node 2 learns that the start has ended, but not why: the others have forgotten the cause. */
-static void a_stop_that_has_missed_the_end_of_its_child_does_not_succeed(void **state) {
-  (void)state;
+static void a_stop_that_has_missed_the_end_of_its_child_does_not_succeed(void **) {
   hs_op stop;
   sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_start(s, 0);
@@ -91,8 +86,7 @@ static void a_stop_that_has_missed_the_end_of_its_child_does_not_succeed(void **
 }
 
 /* The operator cannot forget a name that is in use. */
-static void a_member_that_returns_as_an_observer_is_not_awaited(void **state) {
-  (void)state;
+static void a_member_that_returns_as_an_observer_is_not_awaited(void **) {
   sc *s = sc_new(2, SC_DEFAULT, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -113,8 +107,7 @@ static sc *with_a_roster(int nodes) {
   return s;
 }
 
-static void a_minority_runs_and_denies_plain_children(void **state) {
-  (void)state;
+static void a_minority_runs_and_denies_plain_children(void **) {
   hs_op stop;
   sc *s = with_a_roster(3);
   sc_partition(s, "0|12");
@@ -158,19 +151,17 @@ static void save(sc *s, const char *nodes) {
   assert_true(ph_hub_is_committed(c->proc));
 }
 
-static bool drop_pull(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+static bool drop_pull(void *, hs_node *, uint64_t, const uint8_t *p, size_t len) {
   ph_reader r;
   uint32_t fields;
   uint64_t type;
-  (void)ctx, (void)n, (void)peer;
   ph_reader_init(&r, p, len);
   return !ph_r_array(&r, &fields) && !ph_r_uint(&r, &type) && type == PH_H_PULL;
 }
 
 /* Node 0 is the arbiter, and gets the claims late. Either start may be the one that the registry
  * prefers. */
-static void of_two_starts_the_one_that_has_saved_stays(void **state) {
-  (void)state;
+static void of_two_starts_the_one_that_has_saved_stays(void **) {
   for (int is_minority_younger = 0; is_minority_younger < 2; is_minority_younger++) {
     sc *s = with_a_roster(3);
     sc_crash(s, is_minority_younger ? "0" : "1"); /* a younger hub has higher numbers */
@@ -193,8 +184,7 @@ static void of_two_starts_the_one_that_has_saved_stays(void **state) {
   }
 }
 
-static void a_stop_by_a_minority_that_has_missed_the_first_save_is_reported(void **state) {
-  (void)state;
+static void a_stop_by_a_minority_that_has_missed_the_first_save_is_reported(void **) {
   sc *s = with_a_roster(3);
   sc_start(s, 0);
   sc_partition(s, "0|12");
@@ -208,8 +198,7 @@ static void a_stop_by_a_minority_that_has_missed_the_first_save_is_reported(void
   sc_free(s);
 }
 
-static void a_stop_that_commits_its_tombstone_reports_nothing(void **state) {
-  (void)state;
+static void a_stop_that_commits_its_tombstone_reports_nothing(void **) {
   sc *s = with_a_roster(3);
   sc_start(s, 0);
   sc_partition(s, "0|12");
@@ -224,8 +213,7 @@ static void a_stop_that_commits_its_tombstone_reports_nothing(void **state) {
 }
 
 /* Node 4 has asked for the start, and node 3 misses the stop. */
-static void forgetting_a_node_during_a_partition_brings_no_stopped_child_back(void **state) {
-  (void)state;
+static void forgetting_a_node_during_a_partition_brings_no_stopped_child_back(void **) {
   for (int is_durable = 0; is_durable < 2; is_durable++) {
     sc *s = with_a_roster(5);
     s->w->durable = is_durable;
@@ -250,8 +238,7 @@ static void meet_again(sc *s) {
   hs_ms(s->w, SC_SILENCE_MS);
 }
 
-static void a_stop_reports_no_copy_that_is_only_old(void **state) {
-  (void)state;
+static void a_stop_reports_no_copy_that_is_only_old(void **) {
   sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
   for (int node = 0; node < 2; node++) {
     const char *name = node ? "1" : "0";
@@ -269,8 +256,7 @@ static void a_stop_reports_no_copy_that_is_only_old(void **state) {
 }
 
 /* A pair that has answered a later claim is not needed again. */
-static void crashes_one_at_a_time_report_no_loss(void **state) {
-  (void)state;
+static void crashes_one_at_a_time_report_no_loss(void **) {
   sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
   sc_found(s);
   sc_start(s, 0);
@@ -295,8 +281,7 @@ static void crash_without_last_write(sc *s, const char *nodes) {
 
 /* A change reaches the disk of only one node of the pair. That node is down while the child
  * continues from the other node's copy. */
-static void an_unacknowledged_write_is_dropped_without_a_report(void **state) {
-  (void)state;
+static void an_unacknowledged_write_is_dropped_without_a_report(void **) {
   for (int writer = 0; writer < 2; writer++) {
     sc *s = sc_new(3, SC_DEFAULT, SC_ALWAYS);
     sc_found(s);
@@ -323,8 +308,7 @@ static bool is_being_deleted(hs *w, void *id) {
   return r && r->child && r->child->state == PH_CH_COMMITTING;
 }
 
-static void a_start_that_the_other_side_may_have_deleted_is_not_acknowledged(void **state) {
-  (void)state;
+static void a_start_that_the_other_side_may_have_deleted_is_not_acknowledged(void **) {
   hs_op start;
   sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_found(s);
@@ -338,8 +322,7 @@ static void a_start_that_the_other_side_may_have_deleted_is_not_acknowledged(voi
   sc_free(s);
 }
 
-static bool has_entered_the_cluster(hs *w, void *arg) {
-  (void)arg;
+static bool has_entered_the_cluster(hs *w, void *) {
   return w->n[2].hub->durable.cluster.id != 0;
 }
 
@@ -349,8 +332,7 @@ static bool knows_the_child(hs *w, void *arg) {
 }
 
 /* Node 2 has restarted, and is cut off before it has copied the tables of the cluster. */
-static void a_node_that_is_cut_off_while_it_joins_commits_nothing(void **state) {
-  (void)state;
+static void a_node_that_is_cut_off_while_it_joins_commits_nothing(void **) {
   sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_found(s);
   sc_start(s, 0);

@@ -45,8 +45,7 @@ static void reconnect(sc *s, const char *sides) {
   hs_ms(s->w, SC_SILENCE_MS);
 }
 
-static void an_observer_without_members_reports_that_it_cannot_forget(void **state) {
-  (void)state;
+static void an_observer_without_members_reports_that_it_cannot_forget(void **) {
   sc *s = with_two_clusters(SC_ALWAYS);
   ph_node *observer = &s->w->n[OBSERVER].node;
   hs_join(s->w, OBSERVER, 0);
@@ -57,8 +56,7 @@ static void an_observer_without_members_reports_that_it_cannot_forget(void **sta
   sc_free(s);
 }
 
-static void an_observer_carries_nothing_between_clusters_that_refuse_each_other(void **state) {
-  (void)state;
+static void an_observer_carries_nothing_between_clusters_that_refuse_each_other(void **) {
   for (size_t i = 0; i < sizeof storages / sizeof *storages; i++) {
     sc *s = with_two_clusters(storages[i]);
     reconnect(s, "");
@@ -75,8 +73,7 @@ static void an_observer_carries_nothing_between_clusters_that_refuse_each_other(
   }
 }
 
-static void an_observer_does_not_change_to_the_refused_cluster_in_a_partition(void **state) {
-  (void)state;
+static void an_observer_does_not_change_to_the_refused_cluster_in_a_partition(void **) {
   sc *s = with_two_clusters(SC_ALWAYS);
   reconnect(s, "014|23");
   reconnect(s, "");
@@ -89,8 +86,7 @@ static void an_observer_does_not_change_to_the_refused_cluster_in_a_partition(vo
   sc_free(s);
 }
 
-static void an_observer_follows_a_cluster_that_is_founded_anew(void **state) {
-  (void)state;
+static void an_observer_follows_a_cluster_that_is_founded_anew(void **) {
   sc *s = with_two_clusters(SC_MEMORY);
   reconnect(s, "014|23");
   reconnect(s, "");
@@ -110,8 +106,7 @@ static void an_observer_follows_a_cluster_that_is_founded_anew(void **state) {
 
 /* A node without a storage restarts without a cluster. The observer must not give it the children
  * of the first cluster just before it enters the second one, nor lose it if it enters the first. */
-static void an_observer_waits_until_a_restarted_node_has_entered_a_cluster(void **state) {
-  (void)state;
+static void an_observer_waits_until_a_restarted_node_has_entered_a_cluster(void **) {
   for (int node = 1; node < OBSERVER; node += 2) {
     sc *s = with_two_clusters(SC_MEMORY);
     reconnect(s, "014|23");
@@ -137,8 +132,7 @@ static void an_observer_waits_until_a_restarted_node_has_entered_a_cluster(void 
 }
 
 /* Node 3 founds its cluster alone, so that cluster is provisional. */
-static void an_observer_follows_a_cluster_that_gives_way(void **state) {
-  (void)state;
+static void an_observer_follows_a_cluster_that_gives_way(void **) {
   sc *s = sc_apart(4, SC_ANY_SIDE, SC_ALWAYS);
   for (int node = 0; node < 4; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
   reconnect(s, "012|3");
@@ -158,8 +152,7 @@ static void an_observer_follows_a_cluster_that_gives_way(void **state) {
 }
 
 /* The resumed observer still has the members of the former cluster when the new one greets it. */
-static void a_paused_observer_follows_a_cluster_that_has_replaced_its_own(void **state) {
-  (void)state;
+static void a_paused_observer_follows_a_cluster_that_has_replaced_its_own(void **) {
   for (int has_new_names = 0; has_new_names < 2; has_new_names++) {
     sc *s = sc_apart(4, SC_TWO_OF_THREE, SC_MEMORY);
     for (int node = 0; node < 4; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};

@@ -44,8 +44,7 @@ static void assert_nothing_is_lost(sc *s, int node) {
 
 /* ---- States with one copy */
 
-static void disks_are_replaced_as_fast_as_readiness_allows(void **state) {
-  (void)state;
+static void disks_are_replaced_as_fast_as_readiness_allows(void **) {
   static const char *const strategies[] = {SC_TWO_OF_THREE, MAJORITY_OF_THREE, SC_DEFAULT};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     sc *s = with_a_count(3, strategies[i]);
@@ -60,14 +59,12 @@ static void disks_are_replaced_as_fast_as_readiness_allows(void **state) {
   }
 }
 
-static bool counts_single_copies(hs *w, void *arg) {
-  (void)arg;
+static bool counts_single_copies(hs *w, void *) {
   assert_int_equal(ph_hub_readiness(w->n[2].hub), PH_READY);
   return ph_hub_single_copies(w->n[2].hub) > 0;
 }
 
-static void a_ready_node_counts_single_copies_and_stays_ready(void **state) {
-  (void)state;
+static void a_ready_node_counts_single_copies_and_stays_ready(void **) {
   sc *s = with_a_count(3, SC_TWO_OF_THREE);
   assert_int_equal(ph_hub_single_copies(hub_of(s, 2)), 0);
   sc_crash(s, "0");
@@ -77,8 +74,7 @@ static void a_ready_node_counts_single_copies_and_stays_ready(void **state) {
   sc_free(s);
 }
 
-static void a_failing_disk_is_counted_and_delays_no_readiness(void **state) {
-  (void)state;
+static void a_failing_disk_is_counted_and_delays_no_readiness(void **) {
   sc *s = with_a_count(2, SC_DEFAULT);
   s->w->n[0].disk.fails = PH_EDISKFULL;
   assert_int_equal(sc_call(s, 0, SC_INCREMENT, SC_SILENCE_MS), SC_NO_ANSWER);
@@ -89,8 +85,7 @@ static void a_failing_disk_is_counted_and_delays_no_readiness(void **state) {
   sc_free(s);
 }
 
-static void a_slow_disk_is_reported_until_it_is_fast_again(void **state) {
-  (void)state;
+static void a_slow_disk_is_reported_until_it_is_fast_again(void **) {
   sc *s = with_a_count(2, SC_DEFAULT);
   uint64_t count = 5;
   s->w->n[0].disk.ms = 2000;
@@ -104,8 +99,7 @@ static void a_slow_disk_is_reported_until_it_is_fast_again(void **state) {
   sc_free(s);
 }
 
-static void nodes_that_start_in_sequence_are_ready_while_they_wait(void **state) {
-  (void)state;
+static void nodes_that_start_in_sequence_are_ready_while_they_wait(void **) {
   sc *s = with_a_count(3, SC_DEFAULT);
   sc_crash(s, "012");
   sc_restart(s, "2");
@@ -120,8 +114,7 @@ static void nodes_that_start_in_sequence_are_ready_while_they_wait(void **state)
 }
 
 /* The roster keeps three voters, of which one is dead and one is absent. */
-static void a_roster_that_waits_for_an_absent_node_delays_no_readiness(void **state) {
-  (void)state;
+static void a_roster_that_waits_for_an_absent_node_delays_no_readiness(void **) {
   sc *s = with_a_count(3, SC_TWO_OF_THREE);
   sc_crash(s, "1");
   hs_ms(s->w, SC_SILENCE_MS);
@@ -133,8 +126,7 @@ static void a_roster_that_waits_for_an_absent_node_delays_no_readiness(void **st
 
 /* ---- Names */
 
-static void an_old_forget_does_not_hit_the_replacement(void **state) {
-  (void)state;
+static void an_old_forget_does_not_hit_the_replacement(void **) {
   sc *s = with_a_count(3, SC_TWO_OF_THREE);
   int observer = hs_observer(s->w); /* which has no storage, and so sends reminders */
   hs_start_all(s->w, 1, FIRST_OTHER, 1, "ok");
@@ -159,8 +151,7 @@ static void an_old_forget_does_not_hit_the_replacement(void **state) {
   sc_free(s);
 }
 
-static void a_delayed_forget_does_not_hit_the_replacement(void **state) {
-  (void)state;
+static void a_delayed_forget_does_not_hit_the_replacement(void **) {
   sc *s = with_a_count(3, SC_DEFAULT);
   sc_crash(s, "1");
   hs_ms(s->w, 1000);
@@ -179,8 +170,7 @@ static void a_delayed_forget_does_not_hit_the_replacement(void **state) {
   sc_free(s);
 }
 
-static void a_node_that_was_away_does_not_give_up_a_renamed_storage(void **state) {
-  (void)state;
+static void a_node_that_was_away_does_not_give_up_a_renamed_storage(void **) {
   sc *s = with_a_count(4, SC_TWO_OF_THREE);
   uint64_t renamed = hub_of(s, 1)->self.footing.storage;
   sc_crash(s, "3");
@@ -212,8 +202,7 @@ static int missing_voters(const sc *s, int node) {
   return count;
 }
 
-static void a_forgotten_node_loses_its_vote_once_there_is_a_quorum(void **state) {
-  (void)state;
+static void a_forgotten_node_loses_its_vote_once_there_is_a_quorum(void **) {
   sc *s = with_a_count(5, "majority_quorum initial_cluster_size=5");
   sc_crash(s, "34");
   sc_partition(s, "01|2");
@@ -230,8 +219,7 @@ static void a_forgotten_node_loses_its_vote_once_there_is_a_quorum(void **state)
   sc_free(s);
 }
 
-static void a_replacement_under_a_forgotten_name_keeps_its_vote(void **state) {
-  (void)state;
+static void a_replacement_under_a_forgotten_name_keeps_its_vote(void **) {
   sc *s = with_a_count(3, MAJORITY_OF_THREE);
   sc_crash(s, "2");
   hs_ms(s->w, 1000);
@@ -271,8 +259,7 @@ static void assert_only_the_clone_has_ended(sc *s) {
   assert_nothing_is_lost(s, 1);
 }
 
-static void a_copy_of_a_running_members_storage_is_marked(void **state) {
-  (void)state;
+static void a_copy_of_a_running_members_storage_is_marked(void **) {
   static const char *const strategies[] = {SC_TWO_OF_THREE, SC_DEFAULT};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     sc *s = with_a_clone(strategies[i]);
@@ -284,8 +271,7 @@ static void a_copy_of_a_running_members_storage_is_marked(void **state) {
   }
 }
 
-static void a_torn_copy_leaves_the_original_its_id(void **state) {
-  (void)state;
+static void a_torn_copy_leaves_the_original_its_id(void **) {
   for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
     sc *s = with_a_clone(has_quorum ? SC_TWO_OF_THREE : SC_DEFAULT);
     const ph_peers *original = &hub_of(s, 0)->durable.peers;
@@ -300,8 +286,7 @@ static void a_torn_copy_leaves_the_original_its_id(void **state) {
   }
 }
 
-static void a_moved_storage_with_a_short_log_gives_up_its_id(void **state) {
-  (void)state;
+static void a_moved_storage_with_a_short_log_gives_up_its_id(void **) {
   sc *s = with_a_clone(SC_TWO_OF_THREE);
   uint64_t id = hub_of(s, 0)->durable.peers.self->status.id;
   sc_crash(s, "0");
@@ -313,8 +298,7 @@ static void a_moved_storage_with_a_short_log_gives_up_its_id(void **state) {
   sc_free(s);
 }
 
-static void a_copy_waits_for_a_member_that_is_stalled(void **state) {
-  (void)state;
+static void a_copy_waits_for_a_member_that_is_stalled(void **) {
   sc *s = with_a_clone(SC_TWO_OF_THREE);
   hs_away(s->w, 0, 3000);
   sc_restart(s, "3");
@@ -325,8 +309,7 @@ static void a_copy_waits_for_a_member_that_is_stalled(void **state) {
   sc_free(s);
 }
 
-static void the_original_name_keeps_the_storage_when_all_start_together(void **state) {
-  (void)state;
+static void the_original_name_keeps_the_storage_when_all_start_together(void **) {
   sc *s = with_a_clone(SC_TWO_OF_THREE);
   sc_crash(s, "012");
   sc_restart(s, "3");
@@ -337,8 +320,7 @@ static void the_original_name_keeps_the_storage_when_all_start_together(void **s
 }
 
 /* The old machine hangs, and the members notice that only after the new one has greeted them. */
-static void a_storage_that_was_moved_joins_when_its_old_node_is_down(void **state) {
-  (void)state;
+static void a_storage_that_was_moved_joins_when_its_old_node_is_down(void **) {
   sc *s = with_a_clone(SC_TWO_OF_THREE);
   hs_pause(s->w, 0, true);
   hs_disk_copy(&s->w->n[3].disk, &s->w->n[0].disk);

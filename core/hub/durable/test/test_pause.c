@@ -17,8 +17,7 @@ static sc *with_stalled_owner(const char *strategy) {
   return s;
 }
 
-static void a_stalled_member_is_not_needed(void **state) {
-  (void)state;
+static void a_stalled_member_is_not_needed(void **) {
   for (int kind = 0; kind < SC_KINDS; kind++) {
     sc *s = with_stalled_owner(sc_kinds[kind]);
     ph_pause_status status = ph_hub_pause_status(s->w->n[1].hub);
@@ -29,8 +28,7 @@ static void a_stalled_member_is_not_needed(void **state) {
   }
 }
 
-static void a_pause_is_void_once_a_stalled_member_has_written(void **state) {
-  (void)state;
+static void a_pause_is_void_once_a_stalled_member_has_written(void **) {
   sc *s = with_stalled_owner(SC_TWO_OF_THREE);
   ph_hub *replica = s->w->n[1].hub;
   uint64_t pause = ph_hub_pause(replica, SC_PATIENCE_MS);

@@ -3,8 +3,7 @@
 
 enum { RECORDS = 5000, VALUE = 100, MAX_MESSAGE = 1024, LARGEST_FRAME = 128 * 1024 };
 
-static bool check_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
-  (void)ctx, (void)n, (void)peer, (void)p;
+static bool check_frame(void *, hs_node *, uint64_t, const uint8_t *, size_t len) {
   assert_in_range(len, 0, LARGEST_FRAME);
   return false;
 }
@@ -41,8 +40,7 @@ static sc *begin(void) {
   return s;
 }
 
-static void records_reach_a_new_second_and_a_new_owner_and_their_disks(void **state) {
-  (void)state;
+static void records_reach_a_new_second_and_a_new_owner_and_their_disks(void **) {
   sc *s = begin();
   sc_count_to(s, 0, 1, 2);
   sc_crash(s, "0");
@@ -65,8 +63,7 @@ static bool has_stored_more(hs *w, void *before) {
   return ph_buf_size(&w->n[1].disk.records) > *(size_t *)before + RECORDS;
 }
 
-static void a_crash_in_the_middle_leaves_the_old_copy_and_no_garbage(void **state) {
-  (void)state;
+static void a_crash_in_the_middle_leaves_the_old_copy_and_no_garbage(void **) {
   sc *s = begin();
   size_t before = ph_buf_size(&s->w->n[1].disk.records);
   s->w->n[1].disk.ms = 100;
@@ -81,8 +78,7 @@ static void a_crash_in_the_middle_leaves_the_old_copy_and_no_garbage(void **stat
   sc_free(s);
 }
 
-static void a_joining_node_gets_large_metadata_in_many_messages(void **state) {
-  (void)state;
+static void a_joining_node_gets_large_metadata_in_many_messages(void **) {
   static char tag[20000];
   hs *w = hs_world(1, 1);
   w->tag = memset(tag, 't', sizeof tag - 1);

@@ -29,8 +29,7 @@ static unsigned report_errors(sc *s, unsigned nodes) {
   return discarding;
 }
 
-static void no_node_discards_before_its_peer_has_answered(void **state) {
-  (void)state;
+static void no_node_discards_before_its_peer_has_answered(void **) {
   sc *s = new_pair();
   hs_cut(s->w, 0, 1, true);
   assert_int_equal(report_errors(s, 3), 0);
@@ -41,8 +40,7 @@ static void no_node_discards_before_its_peer_has_answered(void **state) {
   sc_free(s);
 }
 
-static void a_node_that_may_be_discarding_never_yields_to_its_peer(void **state) {
-  (void)state;
+static void a_node_that_may_be_discarding_never_yields_to_its_peer(void **) {
   sc *s = new_pair();
   assert_int_equal(report_errors(s, 1), 1);
   hs_cut(s->w, 0, 1, true);

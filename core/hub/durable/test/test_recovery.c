@@ -1,8 +1,7 @@
 /* Situations in which the nodes know too little, and must still go on or report a loss. */
 #include "hub/test/hubsim.h"
 
-static void count_cast(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void count_cast(void *, hs_kid *k, ph_msg *m) {
   k->heard += m->cls == PH_C_CAST;
 }
 
@@ -18,13 +17,11 @@ static hs *cluster(uint64_t seed, int nodes, const char *quorum, bool disks) {
   return s;
 }
 
-static bool knows_cluster(hs *s, void *arg) {
-  (void)arg;
+static bool knows_cluster(hs *s, void *) {
   return s->n[1].hub->durable.cluster.id || s->n[2].hub->durable.cluster.id;
 }
 
-static void the_others_go_on_when_the_founder_crashes_at_once(void **state) {
-  (void)state;
+static void the_others_go_on_when_the_founder_crashes_at_once(void **) {
   for (int kind = 0; kind < 4; kind++) {
     hs *s =
         cluster(1 + (uint64_t)kind, 3, kind & 1 ? "static_quorum quorum_size=2" : NULL, kind & 2);
@@ -51,8 +48,7 @@ static bool have_one_roster(hs *s, void *arg) {
   return hs_formed(s, arg);
 }
 
-static void nodes_that_have_each_founded_a_cluster_end_up_in_one(void **state) {
-  (void)state;
+static void nodes_that_have_each_founded_a_cluster_end_up_in_one(void **) {
   static const char *const quorums[] = {"dynamic_quorum quorum_size=51",
                                         "static_quorum quorum_size=2 startup_confirm=false", NULL};
   for (uint64_t seed = 1; seed <= te_seeds(60); seed++) {
@@ -78,8 +74,7 @@ static uint64_t dropped(const hs *s) {
   return sum;
 }
 
-static bool has_stopped(hs *s, void *node) {
-  (void)s;
+static bool has_stopped(hs *, void *node) {
   return ((const hs_node *)node)->stopped;
 }
 
@@ -97,8 +92,7 @@ static void move_often(hs *s, int a, int b, bool changes) {
   }
 }
 
-static void a_child_that_moves_often_drops_no_state(void **state) {
-  (void)state;
+static void a_child_that_moves_often_drops_no_state(void **) {
   for (int changes = 0; changes < 2; changes++) {
     hs *s = cluster(6, 2, NULL, false);
     hs_start_all(s, 0, 0, 1, "ok");
@@ -111,8 +105,7 @@ static void a_child_that_moves_often_drops_no_state(void **state) {
 
 enum { PAUSED_KIDS = 12 };
 
-static bool all_run_once(hs *s, void *arg) {
-  (void)arg;
+static bool all_run_once(hs *s, void *) {
   for (int id = 0; id < PAUSED_KIDS; id++) {
     int instances = 0;
     for (int i = 0; i < s->count; i++) instances += s->live[i][id];
@@ -122,8 +115,7 @@ static bool all_run_once(hs *s, void *arg) {
 }
 
 /* Its fenced children wait for the instances that have replaced them, which is no failure. */
-static void a_node_that_is_paused_again_and_again_restarts_its_children_at_once(void **state) {
-  (void)state;
+static void a_node_that_is_paused_again_and_again_restarts_its_children_at_once(void **) {
   hs *s = cluster(7, 3, "dynamic_quorum quorum_size=1", false);
   hs_start_all(s, 0, 0, PAUSED_KIDS, "ok");
   for (int i = 0; i < 8; i++) {
@@ -138,8 +130,7 @@ static void a_node_that_is_paused_again_and_again_restarts_its_children_at_once(
 }
 
 /* A transfer of tables may bring a claim back after it was retired. */
-static void a_leaver_does_not_wait_for_a_retired_claim(void **state) {
-  (void)state;
+static void a_leaver_does_not_wait_for_a_retired_claim(void **) {
   hs *s = cluster(8, 3, NULL, false);
   hs_start_all(s, 0, 0, 1, "ok");
   hs_ms(s, 1000); /* until the replica has its first copy */

@@ -13,8 +13,7 @@ static ph_hub *hub(sc *s, int node) {
   return s->w->n[node].hub;
 }
 
-static void a_gate_is_closed_only_by_members_before_its_release(void **state) {
-  (void)state;
+static void a_gate_is_closed_only_by_members_before_its_release(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   restart_behind(s, "2", 1);
   sc_await_view(s, "012");
@@ -30,8 +29,7 @@ static void a_gate_is_closed_only_by_members_before_its_release(void **state) {
   sc_free(s);
 }
 
-static void a_required_release_is_stored(void **state) {
-  (void)state;
+static void a_required_release_is_stored(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   restart_behind(s, "2", 1);
   sc_found(s);
@@ -51,8 +49,7 @@ static void a_required_release_is_stored(void **state) {
   sc_free(s);
 }
 
-static void an_observer_closes_a_gate(void **state) {
-  (void)state;
+static void an_observer_closes_a_gate(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   s->w->releases_behind = 1;
   hs_observer(s->w);
@@ -61,15 +58,13 @@ static void an_observer_closes_a_gate(void **state) {
   sc_free(s);
 }
 
-static void count_refusals(void *ctx, hs_node *n, int level, const char *line) {
-  (void)n;
+static void count_refusals(void *ctx, hs_node *, int level, const char *line) {
   if (level != PH_LOG_ERROR) return;
   assert_non_null(strstr(line, "upgrade all nodes to " PH_RELEASED_VERSION " first"));
   ((sc *)ctx)->errors++;
 }
 
-static void a_node_that_is_two_releases_behind_is_refused(void **state) {
-  (void)state;
+static void a_node_that_is_two_releases_behind_is_refused(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
   s->w->hooks.log = count_refusals;
@@ -87,8 +82,7 @@ static void a_node_that_is_two_releases_behind_is_refused(void **state) {
   sc_free(s);
 }
 
-static void all_nodes_refuse_the_previous_release_once_one_requires_this_one(void **state) {
-  (void)state;
+static void all_nodes_refuse_the_previous_release_once_one_requires_this_one(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
   assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE));
@@ -104,8 +98,7 @@ static void all_nodes_refuse_the_previous_release_once_one_requires_this_one(voi
   sc_free(s);
 }
 
-static void a_member_is_put_out_when_the_requirement_arrives_after_it(void **state) {
-  (void)state;
+static void a_member_is_put_out_when_the_requirement_arrives_after_it(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
   restart_behind(s, "2", 1);
@@ -117,8 +110,7 @@ static void a_member_is_put_out_when_the_requirement_arrives_after_it(void **sta
   sc_free(s);
 }
 
-static void a_minority_cannot_require_a_release(void **state) {
-  (void)state;
+static void a_minority_cannot_require_a_release(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   restart_behind(s, "1", 1);
   restart_behind(s, "2", 1);
@@ -130,8 +122,7 @@ static void a_minority_cannot_require_a_release(void **state) {
   sc_free(s);
 }
 
-static void an_old_node_with_a_new_disk_counts_before_all_have_met_it(void **state) {
-  (void)state;
+static void an_old_node_with_a_new_disk_counts_before_all_have_met_it(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   restart_behind(s, "2", 1);
   sc_found(s);
@@ -153,8 +144,7 @@ static void an_old_node_with_a_new_disk_counts_before_all_have_met_it(void **sta
   sc_free(s);
 }
 
-static void a_replaced_storage_does_not_hold_up_the_upgrade_for_good(void **state) {
-  (void)state;
+static void a_replaced_storage_does_not_hold_up_the_upgrade_for_good(void **) {
   enum { ELEVEN_MINUTES_MS = 660000 };
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   restart_behind(s, "2", 1);

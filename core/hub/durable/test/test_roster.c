@@ -7,8 +7,7 @@ static ph_durable *durable_at(hs *w, int node) {
   return &w->n[node].hub->durable;
 }
 
-static bool has_roster_of_three(hs *w, void *arg) {
-  (void)arg;
+static bool has_roster_of_three(hs *w, void *) {
   return ph__roster_size(w->n[0].hub) == 3;
 }
 
@@ -18,8 +17,7 @@ static void await_roster_of_three(sc *s) {
 
 /* Node 0 installs the roster 012, which node 2 has accepted. Before node 2 hears of that, it is
  * with the nodes 3 and 4 instead, and these three are a majority of the previous roster. */
-static void a_later_proposer_completes_the_accepted_roster(void **state) {
-  (void)state;
+static void a_later_proposer_completes_the_accepted_roster(void **) {
   sc *s = sc_new(5, SC_ANY_SIDE, SC_MEMORY);
   sc_found(s);
   sc_partition(s, "012|34");
@@ -34,20 +32,17 @@ static void a_later_proposer_completes_the_accepted_roster(void **state) {
   sc_free(s);
 }
 
-static bool begins_to_purge(hs *w, void *arg) {
-  (void)arg;
+static bool begins_to_purge(hs *w, void *) {
   return durable_at(w, 0)->purge.step != PH_PURGE_IDLE;
 }
 
-static bool has_next_roster(hs *w, void *arg) {
-  (void)arg;
+static bool has_next_roster(hs *w, void *) {
   return durable_at(w, 0)->roster.number > durable_at(w, 2)->roster.number;
 }
 
 /* A purge renumbers the roster. The nodes 3 and 4 miss that, and node 2 misses its outcome. A claim
  * that these three took now would be lost when they replace their tables. */
-static void a_voter_takes_no_claim_after_its_promise(void **state) {
-  (void)state;
+static void a_voter_takes_no_claim_after_its_promise(void **) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_MEMORY);
   sc_found(s);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
@@ -61,8 +56,7 @@ static void a_voter_takes_no_claim_after_its_promise(void **state) {
   sc_free(s);
 }
 
-static void a_new_roster_has_the_claims_that_its_proposer_missed(void **state) {
-  (void)state;
+static void a_new_roster_has_the_claims_that_its_proposer_missed(void **) {
   sc *s = sc_new(5, SC_ANY_SIDE, SC_MEMORY);
   sc_found(s);
   sc_blackhole(s, "01|34");
@@ -77,14 +71,12 @@ static void a_new_roster_has_the_claims_that_its_proposer_missed(void **state) {
   sc_free(s);
 }
 
-static bool is_copying_a_table(hs *w, void *arg) {
-  (void)arg;
+static bool is_copying_a_table(hs *w, void *) {
   return ph__is_behind(w->n[2].hub);
 }
 
 /* Node 2 has missed a roster. A vote that it gave now would be lost when it replaces its table. */
-static void a_node_with_an_older_roster_does_not_vote(void **state) {
-  (void)state;
+static void a_node_with_an_older_roster_does_not_vote(void **) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_MEMORY);
   sc_found(s);
   sc_partition(s, "0134|2");
@@ -106,8 +98,7 @@ static void a_node_with_an_older_roster_does_not_vote(void **state) {
 }
 
 /* The second node misses the tombstone, which is purged before that node returns. */
-static void a_stopped_child_stays_deleted_after_its_tombstone_is_purged(void **state) {
-  (void)state;
+static void a_stopped_child_stays_deleted_after_its_tombstone_is_purged(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -125,13 +116,11 @@ static void a_stopped_child_stays_deleted_after_its_tombstone_is_purged(void **s
   sc_free(s);
 }
 
-static bool has_left(hs *w, void *arg) {
-  (void)arg;
+static bool has_left(hs *w, void *) {
   return w->n[1].stopped;
 }
 
-static void a_leaving_node_waits_until_its_replicas_have_moved(void **state) {
-  (void)state;
+static void a_leaving_node_waits_until_its_replicas_have_moved(void **) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_MEMORY);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -157,8 +146,7 @@ static void assert_count_outlives_the_leaver(sc *s) {
   sc_free(s);
 }
 
-static void a_leaving_replica_outlasts_the_leases_of_a_lost_owner(void **state) {
-  (void)state;
+static void a_leaving_replica_outlasts_the_leases_of_a_lost_owner(void **) {
   sc *s = with_count_of_two();
   sc_partition(s, "0|1234");
   sc_crash(s, "0");
@@ -166,8 +154,7 @@ static void a_leaving_replica_outlasts_the_leases_of_a_lost_owner(void **state) 
   assert_count_outlives_the_leaver(s);
 }
 
-static void a_leaving_replica_hands_over_once_a_silent_owner_is_down(void **state) {
-  (void)state;
+static void a_leaving_replica_hands_over_once_a_silent_owner_is_down(void **) {
   sc *s = with_count_of_two();
   sc_blackhole(s, "0|1234");
   sc_crash(s, "0");
@@ -175,13 +162,11 @@ static void a_leaving_replica_hands_over_once_a_silent_owner_is_down(void **stat
   assert_count_outlives_the_leaver(s);
 }
 
-static bool has_stopped(hs *w, void *node) {
-  (void)w;
+static bool has_stopped(hs *, void *node) {
   return ((const hs_node *)node)->stopped;
 }
 
-static void a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes(void **state) {
-  (void)state;
+static void a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes(void **) {
   sc *s = sc_new(5, SC_ANY_SIDE, SC_ALWAYS);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 2);
@@ -217,8 +202,7 @@ static sc *with_leaver_outside_the_roster(sc_storage storage) {
   return s;
 }
 
-static void a_leaver_outside_the_roster_commits_a_write(void **state) {
-  (void)state;
+static void a_leaver_outside_the_roster_commits_a_write(void **) {
   sc *s = with_leaver_outside_the_roster(SC_ALWAYS);
   assert_non_null(sc_put(s, 0, 1, 1, SC_SILENCE_MS));
   sc_crash(s, "0");
@@ -226,8 +210,7 @@ static void a_leaver_outside_the_roster_commits_a_write(void **state) {
   sc_free(s);
 }
 
-static void a_leaver_outside_the_roster_has_no_vote_for_its_own_claim(void **state) {
-  (void)state;
+static void a_leaver_outside_the_roster_has_no_vote_for_its_own_claim(void **) {
   sc *s = with_leaver_outside_the_roster(SC_MEMORY);
   sc_blackhole(s, "01|23");
   assert_null(sc_put(s, 0, 1, 1, BRIEFLY_MS));
@@ -235,8 +218,7 @@ static void a_leaver_outside_the_roster_has_no_vote_for_its_own_claim(void **sta
   sc_free(s);
 }
 
-static void a_leaver_outside_the_roster_is_fenced_by_a_later_claim(void **state) {
-  (void)state;
+static void a_leaver_outside_the_roster_is_fenced_by_a_later_claim(void **) {
   sc *s = with_leaver_outside_the_roster(SC_MEMORY);
   sc_handle *old = sc_put(s, 0, 1, 1, BRIEFLY_MS);
   assert_non_null(old);
@@ -247,8 +229,7 @@ static void a_leaver_outside_the_roster_is_fenced_by_a_later_claim(void **state)
   sc_free(s);
 }
 
-static void dead_peers_take_no_turns_in_the_comparison_of_tables(void **state) {
-  (void)state;
+static void dead_peers_take_no_turns_in_the_comparison_of_tables(void **) {
   enum { DEAD_PEERS = 64, TICKS = 300 };
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);

@@ -27,8 +27,7 @@ static ph_copy *copy_at(const sc *s, int node) {
   return reg ? reg->copies : NULL;
 }
 
-static bool watch_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
-  (void)ctx, (void)peer, (void)p;
+static bool watch_frame(void *, hs_node *n, uint64_t, const uint8_t *, size_t len) {
   size_t node = (size_t)(n - n->s->n), bytes = n->keys.bytes;
   received[node] += len;
   if (bytes > most_in_memory[node]) most_in_memory[node] = bytes;
@@ -129,8 +128,7 @@ static void verify(sc *s, int node) {
 
 /* ---- Storing */
 
-static void bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all(void **state) {
-  (void)state;
+static void bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all(void **) {
   for (int sleeps = 0; sleeps < 2; sleeps++) {
     sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
     change(s, 0, FIRST, 10, false);
@@ -146,8 +144,7 @@ static void bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all(void **
   }
 }
 
-static void the_storage_of_every_node_takes_segments(void **state) {
-  (void)state;
+static void the_storage_of_every_node_takes_segments(void **) {
   sc *s = begin(3, SC_TWO_OF_THREE, false);
   for (int node = 0; node < 3; node++) {
     assert_int_equal(s->w->n[node].disk.store.format, PH_SEGMENTS_FORMAT);
@@ -155,8 +152,7 @@ static void the_storage_of_every_node_takes_segments(void **state) {
   sc_free(s);
 }
 
-static void bodies_stay_in_memory_while_the_disk_fails(void **state) {
-  (void)state;
+static void bodies_stay_in_memory_while_the_disk_fails(void **) {
   sc *s = begin(3, SC_TWO_OF_THREE, false);
   s->w->n[0].disk.fails = PH_EDISKFULL;
   change(s, 0, LAST + 1, LAST + 3, true);
@@ -168,8 +164,7 @@ static void bodies_stay_in_memory_while_the_disk_fails(void **state) {
   sc_free(s);
 }
 
-static void a_rewrite_keeps_the_segments_and_drops_removed_ones(void **state) {
-  (void)state;
+static void a_rewrite_keeps_the_segments_and_drops_removed_ones(void **) {
   for (int sleeps = 0; sleeps < 2; sleeps++) {
     sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
     ph__unstored_all(hub(s, 1));
@@ -186,8 +181,7 @@ static void a_rewrite_keeps_the_segments_and_drops_removed_ones(void **state) {
   }
 }
 
-static void a_stop_deletes_the_segments(void **state) {
-  (void)state;
+static void a_stop_deletes_the_segments(void **) {
   for (int sleeps = 0; sleeps < 2; sleeps++) {
     sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
     hs_stop_all(s->w, 0, s->id, 1);
@@ -199,8 +193,7 @@ static void a_stop_deletes_the_segments(void **state) {
 
 /* ---- Copying */
 
-static void a_new_replica_gets_the_segments_without_holding_them_all(void **state) {
-  (void)state;
+static void a_new_replica_gets_the_segments_without_holding_them_all(void **) {
   for (int i = 0; i < 4; i++) {
     sc *s = begin(3, SC_TWO_OF_THREE, i & 1);
     int survivor = i & 2 ? 0 : 1;
@@ -216,13 +209,11 @@ static void a_new_replica_gets_the_segments_without_holding_them_all(void **stat
   }
 }
 
-static bool has_some_on_disk(hs *w, void *s) {
-  (void)w;
+static bool has_some_on_disk(hs *, void *s) {
   return on_disk(s, 2) > 0;
 }
 
-static void an_interrupted_copy_leaves_no_segment_behind(void **state) {
-  (void)state;
+static void an_interrupted_copy_leaves_no_segment_behind(void **) {
   for (int i = 0; i < 2; i++) {
     sc *s = begin(3, SC_TWO_OF_THREE, false);
     sc_crash(s, "1");
@@ -236,8 +227,7 @@ static void an_interrupted_copy_leaves_no_segment_behind(void **state) {
   }
 }
 
-static void a_move_goes_on_when_segments_expire_during_its_feed(void **state) {
-  (void)state;
+static void a_move_goes_on_when_segments_expire_during_its_feed(void **) {
   sc *s = begin(3, SC_TWO_OF_THREE, false);
   hs_leave(s->w, 0);
   assert_true(hs_until(s->w, has_some_on_disk, s, SC_PATIENCE_MS));
@@ -250,8 +240,7 @@ static void a_move_goes_on_when_segments_expire_during_its_feed(void **state) {
   sc_free(s);
 }
 
-static void a_returning_node_is_sent_only_the_segments_that_it_lacks(void **state) {
-  (void)state;
+static void a_returning_node_is_sent_only_the_segments_that_it_lacks(void **) {
   for (int sleeps = 0; sleeps < 2; sleeps++) {
     sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
     leave(s, 0);
@@ -266,8 +255,7 @@ static void a_returning_node_is_sent_only_the_segments_that_it_lacks(void **stat
   }
 }
 
-static void a_delta_with_the_stub_of_an_unknown_segment_is_refused(void **state) {
-  (void)state;
+static void a_delta_with_the_stub_of_an_unknown_segment_is_refused(void **) {
   sc *s = begin(3, SC_TWO_OF_THREE, false);
   change(s, 0, FIRST, FIRST, false);
   leave(s, 0);
@@ -281,8 +269,7 @@ static void a_delta_with_the_stub_of_an_unknown_segment_is_refused(void **state)
 
 /* ---- Damage */
 
-static void verification_replaces_a_copy_that_lacks_a_segment(void **state) {
-  (void)state;
+static void verification_replaces_a_copy_that_lacks_a_segment(void **) {
   for (int i = 0; i < 8; i++) {
     sc *s = begin(3, i & 4 ? SC_DEFAULT : SC_TWO_OF_THREE, i & 1);
     int node = i >> 1 & 1;
@@ -298,8 +285,7 @@ static void verification_replaces_a_copy_that_lacks_a_segment(void **state) {
   }
 }
 
-static void a_move_does_not_spread_a_damaged_segment(void **state) {
-  (void)state;
+static void a_move_does_not_spread_a_damaged_segment(void **) {
   for (int sleeps = 0; sleeps < 2; sleeps++) {
     sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
     hs_disk_lose_segment(&s->w->n[0].disk, body_of(7));
@@ -313,8 +299,7 @@ static void a_move_does_not_spread_a_damaged_segment(void **state) {
   }
 }
 
-static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state(void **state) {
-  (void)state;
+static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state(void **) {
   for (int i = 0; i < 8; i++) {
     sc *s = begin(3, i & 4 ? SC_DEFAULT : SC_TWO_OF_THREE, i & 1);
     for (int node = 0; node < 2; node++) hs_disk_lose_segment(&s->w->n[node].disk, body_of(7));
@@ -336,8 +321,7 @@ static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_sta
   }
 }
 
-static void an_older_copy_gives_way_to_one_that_lacks_a_segment(void **state) {
-  (void)state;
+static void an_older_copy_gives_way_to_one_that_lacks_a_segment(void **) {
   for (int i = 0; i < 8; i++) {
     bool returns_before_loss = i & 2;
     sc *s = begin(4, SC_DEFAULT, i & 1);
@@ -367,8 +351,7 @@ static void an_older_copy_gives_way_to_one_that_lacks_a_segment(void **state) {
   }
 }
 
-static void a_single_node_marks_a_damaged_segment_as_lost(void **state) {
-  (void)state;
+static void a_single_node_marks_a_damaged_segment_as_lost(void **) {
   sc *s = begin(1, SC_ANY_SIDE, false);
   hs_disk_lose_segment(&s->w->n[0].disk, body_of(7));
   verify(s, 0);
@@ -415,8 +398,7 @@ static void check_failover(sc *s, const char *crashed, int successor, size_t mos
   assert_in_range(received[successor], 0, most);
 }
 
-static void an_idle_cache_leaves_memory_and_lasts_also_through_restarts(void **state) {
-  (void)state;
+static void an_idle_cache_leaves_memory_and_lasts_also_through_restarts(void **) {
   for (int i = 0; i < 8; i++) {
     sc *s = begin_cached(i & 1);
     change(s, 0, LAST + 1, LAST + 100, true);
@@ -435,15 +417,14 @@ static void an_idle_cache_leaves_memory_and_lasts_also_through_restarts(void **s
   }
 }
 
-static int refuse_whole_read(ph_store *store, uint64_t seed, ph_key id,
-                             int (*each)(void *ctx, ph_key value), void *ctx) {
-  (void)store, (void)seed, (void)id, (void)each, (void)ctx;
+static int refuse_whole_read(ph_store *, uint64_t, ph_key, int (*)(void *ctx, ph_key value),
+                             void *ctx) {
+  (void)ctx;
   fail_msg("all records are read in one turn");
   return 0;
 }
 
-static void an_idle_cache_is_read_in_slices_for_the_next_change(void **state) {
-  (void)state;
+static void an_idle_cache_is_read_in_slices_for_the_next_change(void **) {
   sc *s = begin_cached(false);
   hs_ms(s->w, PH_CACHE_MS);
   assert_int_equal(s->w->n[2].keys.bytes, 0);
@@ -457,13 +438,11 @@ static void an_idle_cache_is_read_in_slices_for_the_next_change(void **state) {
   sc_free(s);
 }
 
-static bool has_part_on_disk(hs *w, void *s) {
-  (void)w;
+static bool has_part_on_disk(hs *, void *s) {
   return on_disk(s, 2) >= SEGMENTS / 4;
 }
 
-static void claims_and_feeds_resume_from_a_partial_cache(void **state) {
-  (void)state;
+static void claims_and_feeds_resume_from_a_partial_cache(void **) {
   for (int i = 0; i < 3; i++) {
     sc *s = begin_large(3, SC_TWO_OF_THREE, false);
     s->w->n[2].disk.least_ms = 20;
@@ -484,8 +463,7 @@ static void claims_and_feeds_resume_from_a_partial_cache(void **state) {
   }
 }
 
-static void a_resumed_fill_needs_free_space_for_its_rest(void **state) {
-  (void)state;
+static void a_resumed_fill_needs_free_space_for_its_rest(void **) {
   enum { RESERVE = 100 << 20 };
   sc *s = begin_large(3, SC_TWO_OF_THREE, false);
   hs_disk *disk = &s->w->n[2].disk;
@@ -507,8 +485,7 @@ static void a_resumed_fill_needs_free_space_for_its_rest(void **state) {
   sc_free(s);
 }
 
-static void a_slow_cache_delays_no_write(void **state) {
-  (void)state;
+static void a_slow_cache_delays_no_write(void **) {
   sc *s = begin_large(3, SC_TWO_OF_THREE, false);
   s->w->n[2].disk.least_ms = 3000;
   assert_true(hs_until(s->w, has_some_on_disk, s, SC_PATIENCE_MS));
@@ -520,8 +497,7 @@ static void a_slow_cache_delays_no_write(void **state) {
   sc_free(s);
 }
 
-static void verification_drops_a_damaged_cache_which_is_filled_again(void **state) {
-  (void)state;
+static void verification_drops_a_damaged_cache_which_is_filled_again(void **) {
   for (int sleeps = 0; sleeps < 2; sleeps++) {
     sc *s = begin_cached(sleeps);
     verify(s, 2);
@@ -553,8 +529,7 @@ static void check_reserve(uint64_t total, uint64_t reserve) {
   sc_free(s);
 }
 
-static void a_node_drops_and_declines_caches_below_its_reserve(void **state) {
-  (void)state;
+static void a_node_drops_and_declines_caches_below_its_reserve(void **) {
   check_reserve(1000 << 20, 100 << 20);
   check_reserve(50 << 20, 16 << 20);
 }
@@ -566,8 +541,7 @@ static void set_ended(sc *s, const char *record) {
   increment(s, 0);
 }
 
-static void a_cache_is_neither_fed_nor_confirmed_during_an_erasure(void **state) {
-  (void)state;
+static void a_cache_is_neither_fed_nor_confirmed_during_an_erasure(void **) {
   sc *s = begin_cached(false);
   set_ended(s, "\x81\247erasure\x80");
   change(s, 0, LAST + 1, LAST + 100, true);
@@ -626,8 +600,7 @@ static void play_history(int number) {
   sc_free(s);
 }
 
-static void caches_end_up_on_the_successors_after_random_faults(void **state) {
-  (void)state;
+static void caches_end_up_on_the_successors_after_random_faults(void **) {
   for (int number = 0; number < 8; number++) play_history(number);
 }
 
@@ -655,8 +628,7 @@ static void stage(sc *s, uint64_t identity) {
   settle(s);
 }
 
-static void a_restore_takes_its_own_staged_bodies_also_after_a_rewrite(void **state) {
-  (void)state;
+static void a_restore_takes_its_own_staged_bodies_also_after_a_rewrite(void **) {
   sc *s = begin(1, SC_DEFAULT, false);
   const ph_copy *c = copy_at(s, 0);
   ph_key id = {s->name, strlen(s->name)}, spec = {c->spec->blob, c->spec->blob_len};

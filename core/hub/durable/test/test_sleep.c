@@ -19,8 +19,7 @@ static const ph_copy *copy_at(const sc *s, int node) {
   return hs_row(s->w, node, s->id)->reg->copies;
 }
 
-static void a_state_leaves_memory_once_it_is_stored(void **state) {
-  (void)state;
+static void a_state_leaves_memory_once_it_is_stored(void **) {
   sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_INTERVAL);
   for (int node = 0; node < 2; node++)
     assert_true(copy_at(s, node)->is_evicted && !copy_at(s, node)->state);
@@ -33,8 +32,7 @@ static void a_state_leaves_memory_once_it_is_stored(void **state) {
   sc_free(s);
 }
 
-static void a_node_keeps_no_sleeping_state_that_it_reads_at_its_start(void **state) {
-  (void)state;
+static void a_node_keeps_no_sleeping_state_that_it_reads_at_its_start(void **) {
   sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
   sc_crash(s, "012");
   sc_restart(s, "0");
@@ -47,8 +45,7 @@ static void a_node_keeps_no_sleeping_state_that_it_reads_at_its_start(void **sta
   sc_free(s);
 }
 
-static void a_read_of_a_sleeper_writes_nothing(void **state) {
-  (void)state;
+static void a_read_of_a_sleeper_writes_nothing(void **) {
   sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
   uint64_t version = copy_at(s, 1)->version;
   assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 3);
@@ -58,8 +55,7 @@ static void a_read_of_a_sleeper_writes_nothing(void **state) {
   sc_free(s);
 }
 
-static void an_unreadable_state_is_taken_from_the_other_replica(void **state) {
-  (void)state;
+static void an_unreadable_state_is_taken_from_the_other_replica(void **) {
   for (int node = 0; node < 2; node++) {
     sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
     s->w->n[node].disk.unreadable = true;
@@ -70,13 +66,11 @@ static void an_unreadable_state_is_taken_from_the_other_replica(void **state) {
   }
 }
 
-static int get_damaged(ph_store *store, ph_key key, ph_key *value) {
-  (void)store, (void)key, (void)value;
+static int get_damaged(ph_store *, ph_key, ph_key *) {
   return PH_EDAMAGED;
 }
 
-static void a_damaged_state_is_taken_from_the_other_replica(void **state) {
-  (void)state;
+static void a_damaged_state_is_taken_from_the_other_replica(void **) {
   for (int i = 0; i < 8; i++) {
     int node = i & 1;
     sc *s = with_a_sleeper(i & 2 ? SC_TWO_OF_THREE : SC_DEFAULT, SC_ALWAYS);
@@ -94,8 +88,7 @@ static void a_damaged_state_is_taken_from_the_other_replica(void **state) {
   }
 }
 
-static void damage_to_both_replicas_is_reported_as_a_loss(void **state) {
-  (void)state;
+static void damage_to_both_replicas_is_reported_as_a_loss(void **) {
   sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
   s->w->n[0].disk.store.get = s->w->n[1].disk.store.get = get_damaged;
   assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 0);
@@ -103,8 +96,7 @@ static void damage_to_both_replicas_is_reported_as_a_loss(void **state) {
   sc_free(s);
 }
 
-static void a_side_without_a_copy_starts_no_sleeper(void **state) {
-  (void)state;
+static void a_side_without_a_copy_starts_no_sleeper(void **) {
   for (int is_called = 0; is_called < 2; is_called++) {
     sc *s = with_a_sleeper(SC_DEFAULT, SC_MEMORY);
     sc_partition(s, "01|2");
@@ -121,8 +113,7 @@ static void a_side_without_a_copy_starts_no_sleeper(void **state) {
 }
 
 /* Node 3 has last seen the child running. Its next holder, node 2, has seen it fall asleep. */
-static void a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas(void **state) {
-  (void)state;
+static void a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas(void **) {
   sc *s = sc_new(5, SC_DEFAULT, SC_MEMORY);
   sc_found(s);
   s->w->sleep_after = SLEEP_AFTER_MS;
@@ -141,8 +132,7 @@ static void a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas(v
   sc_free(s);
 }
 
-static void a_sleeper_waits_while_no_replica_is_readable(void **state) {
-  (void)state;
+static void a_sleeper_waits_while_no_replica_is_readable(void **) {
   sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
   s->w->n[0].disk.unreadable = s->w->n[1].disk.unreadable = true;
   assert_int_equal(sc_call(s, 2, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
@@ -152,8 +142,7 @@ static void a_sleeper_waits_while_no_replica_is_readable(void **state) {
 }
 
 /* Node 0 writes the mark before it notices that its replica is unreachable. */
-static void a_mark_from_behind_a_partition_costs_no_write(void **state) {
-  (void)state;
+static void a_mark_from_behind_a_partition_costs_no_write(void **) {
   sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_found(s);
   hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
@@ -213,15 +202,12 @@ static void increment_with_bulk(sc *s, int to) {
   hs_ms(s->w, SC_SILENCE_MS);
 }
 
-static int get_no_keyed(ph_store *store, uint64_t seed, ph_key id, int (*each)(void *, ph_key),
-                        void *ctx) {
-  (void)store, (void)seed, (void)id, (void)each, (void)ctx;
+static int get_no_keyed(ph_store *, uint64_t, ph_key, int (*)(void *, ph_key), void *) {
   fail();
   return PH_ESTORAGE;
 }
 
-static void keys_and_rows_leave_memory_and_are_not_read_at_a_start(void **state) {
-  (void)state;
+static void keys_and_rows_leave_memory_and_are_not_read_at_a_start(void **) {
   sc *s = with_a_bulk(3, SC_TWO_OF_THREE);
   assert_int_equal(in_memory(s, 0) + in_memory(s, 1), 2);
   increment_with_bulk(s, 3);
@@ -240,8 +226,7 @@ static void keys_and_rows_leave_memory_and_are_not_read_at_a_start(void **state)
   sc_free(s);
 }
 
-static void evicted_records_survive_a_rewrite_and_end_with_their_child(void **state) {
-  (void)state;
+static void evicted_records_survive_a_rewrite_and_end_with_their_child(void **) {
   for (int is_unreadable = 0; is_unreadable < 2; is_unreadable++) {
     sc *s = with_a_bulk(3, SC_TWO_OF_THREE);
     ph__unstored_all(s->w->n[0].hub);
@@ -256,8 +241,7 @@ static void evicted_records_survive_a_rewrite_and_end_with_their_child(void **st
   }
 }
 
-static void a_missing_record_is_taken_from_the_other_replica(void **state) {
-  (void)state;
+static void a_missing_record_is_taken_from_the_other_replica(void **) {
   for (int i = 0; i < 8; i++) {
     int node = i & 1;
     sc *s = with_a_bulk(3, i & 2 ? SC_TWO_OF_THREE : SC_DEFAULT);
@@ -274,8 +258,7 @@ static void a_missing_record_is_taken_from_the_other_replica(void **state) {
   }
 }
 
-static void a_child_whose_only_copy_lacks_a_record_does_not_start(void **state) {
-  (void)state;
+static void a_child_whose_only_copy_lacks_a_record_does_not_start(void **) {
   sc *s = with_a_bulk(1, SC_DEFAULT);
   hs_disk_lose(&s->w->n[0].disk, "\xc4\x02k\x01");
   for (int i = 0; i < 3; i++) {

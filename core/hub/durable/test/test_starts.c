@@ -49,8 +49,7 @@ SCENARIO(a_changed_static_spec_keeps_the_state) {
 
 /* When clusters merge, two starts can end each other. Under a quorum only a tombstone ends a child,
  * so the child returns from its register. */
-static void a_static_child_that_returns_from_its_register_stays_static(void **state) {
-  (void)state;
+static void a_static_child_that_returns_from_its_register_stays_static(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   for (int node = 0; node < 3; node++) hs_release(s->w, node, s->id, 0, "o");
   hs_ms(s->w, 1000);
@@ -67,8 +66,7 @@ static void a_static_child_that_returns_from_its_register_stays_static(void **st
 }
 
 /* A storage that lacks writes turns its copies into imports, which end with their start. */
-static void a_changed_static_spec_keeps_an_imported_state(void **state) {
-  (void)state;
+static void a_changed_static_spec_keeps_an_imported_state(void **) {
   sc *s = sc_new(1, SC_DEFAULT, SC_ALWAYS);
   hs_release(s->w, 0, s->id, 1, "o");
   hs_ms(s->w, 1000);
@@ -104,13 +102,11 @@ SCENARIO(a_start_that_times_out_is_not_withdrawn) {
 
 /* ---- Rollbacks */
 
-static void note_done(void *done, ph_op *op) {
-  (void)op;
+static void note_done(void *done, ph_op *) {
   *(bool *)done = true;
 }
 
-static bool is_done(hs *w, void *done) {
-  (void)w;
+static bool is_done(hs *, void *done) {
   return *(bool *)done;
 }
 
@@ -165,8 +161,7 @@ SCENARIO(a_rollback_spares_the_state_of_a_later_start) {
 }
 
 /* Each side of a partition has started the child. That of the minority is rolled back. */
-static void a_rollback_spares_the_start_from_another_side(void **state) {
-  (void)state;
+static void a_rollback_spares_the_start_from_another_side(void **) {
   bool done;
   sc *s = sc_new(3, SC_DEFAULT, SC_MEMORY);
   sc_partition(s, "01|2");
@@ -185,8 +180,7 @@ static void a_rollback_spares_the_start_from_another_side(void **state) {
 
 /* Node 0 has missed the start, and has a quorum only with a stalled node. When that node resumes,
  * its running instances are known before its registry has been compared. */
-static void a_node_that_has_missed_a_start_does_not_deny_the_child(void **state) {
-  (void)state;
+static void a_node_that_has_missed_a_start_does_not_deny_the_child(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
   hs_pause(s->w, 0, true);
@@ -227,15 +221,13 @@ static void read_after_missed_news(bool second_stalls) {
   sc_free(s);
 }
 
-static void a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child(void **state) {
-  (void)state;
+static void a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child(void **) {
   read_after_missed_news(false);
   read_after_missed_news(true);
 }
 
 /* Node 0 becomes the arbiter. Only nodes 3 and 4 can tell it of the child. */
-static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **state) {
-  (void)state;
+static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_ALWAYS);
   sc_found(s);
   choose_id_for_nodes_1_2_0(s);
@@ -252,8 +244,7 @@ static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **
 }
 
 /* The quorum is lost at some moment of a stop, but the roster keeps a majority that can purge. */
-static void a_tombstone_is_kept_until_its_start_has_ended(void **state) {
-  (void)state;
+static void a_tombstone_is_kept_until_its_start_has_ended(void **) {
   for (uint64_t us = 0; us < 1000; us += 200) {
     sc *s = sc_new(3, "static_quorum quorum_size=3 startup_confirm=true", SC_MEMORY);
     hs_op stop;
@@ -279,8 +270,7 @@ static void a_tombstone_is_kept_until_its_start_has_ended(void **state) {
 }
 
 /* Node 0 returns from a pause with an instance that is still starting, and has been replaced. */
-static void a_child_ends_although_an_outdated_instance_is_starting(void **state) {
-  (void)state;
+static void a_child_ends_although_an_outdated_instance_is_starting(void **) {
   sc *s = sc_new(3, SC_ANY_SIDE, SC_ALWAYS);
   hs_op start;
   sc_found(s);
@@ -302,8 +292,7 @@ static void a_child_ends_although_an_outdated_instance_is_starting(void **state)
 }
 
 /* The first start waits for its claim, because no disk can store that. It may never take effect. */
-static void a_start_that_waits_for_an_undecided_one_times_out(void **state) {
-  (void)state;
+static void a_start_that_waits_for_an_undecided_one_times_out(void **) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   hs_op first, second;
   sc_found(s);
@@ -350,8 +339,7 @@ static void stop_with_a_full_pair(const char *strategy, const char *crashing) {
   sc_free(s);
 }
 
-static void a_stop_lasts_although_no_disk_has_its_tombstone(void **state) {
-  (void)state;
+static void a_stop_lasts_although_no_disk_has_its_tombstone(void **) {
   const char *const strategies[] = {SC_THREE_OF_FIVE, SC_DEFAULT};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     stop_with_a_full_pair(strategies[i], "01234");

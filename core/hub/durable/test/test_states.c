@@ -14,8 +14,7 @@ static size_t copies_at(const hs *s, int node) {
   return n;
 }
 
-static void a_killed_node_takes_no_told_state_along(void **state) {
-  (void)state;
+static void a_killed_node_takes_no_told_state_along(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(20); seed++) {
     hs *s = world(seed, 3);
     hs_crash(s, 2);
@@ -30,8 +29,7 @@ static void a_killed_node_takes_no_told_state_along(void **state) {
   }
 }
 
-static void a_child_that_fails_begins_with_its_state(void **state) {
-  (void)state;
+static void a_child_that_fails_begins_with_its_state(void **) {
   hs *s = world(50, 3);
   for (int i = 0; i < KIDS; i++) hs_kill_child(s, i, "oops");
   work(s, 1000);
@@ -39,8 +37,7 @@ static void a_child_that_fails_begins_with_its_state(void **state) {
   hs_free(s);
 }
 
-static void children_move_with_their_state(void **state) {
-  (void)state;
+static void children_move_with_their_state(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(20); seed++) {
     hs *s = world(seed, 2);
     hs_add(s);
@@ -54,8 +51,7 @@ static void children_move_with_their_state(void **state) {
 }
 
 /* States are kept at two nodes, and nowhere once their child was stopped. */
-static void nothing_is_kept_for_longer_than_it_is_needed(void **state) {
-  (void)state;
+static void nothing_is_kept_for_longer_than_it_is_needed(void **) {
   hs *s = world(70, 4);
   hs_leave(s, 3);
   work(s, 2000);
@@ -71,8 +67,7 @@ static void nothing_is_kept_for_longer_than_it_is_needed(void **state) {
   hs_free(s);
 }
 
-static void a_node_that_is_left_alone_keeps_one_state_of_each_child(void **state) {
-  (void)state;
+static void a_node_that_is_left_alone_keeps_one_state_of_each_child(void **) {
   hs *s = world(80, 2);
   hs_crash(s, 1);
   work(s, 2000);
@@ -89,14 +84,12 @@ static ph_copy *kept(hs *s, int node, int id) {
 
 static uint8_t first_state; /* with which c0 has begun last */
 
-static void note_first_state(void *ctx, hs_kid *k, const ph_bytes *ended) {
-  (void)ctx;
+static void note_first_state(void *, hs_kid *k, const ph_bytes *ended) {
   if (k->id == 0 && !ended)
     first_state = hs_row(k->n->s, k->n->host, 0)->reg->writer->own->state->data[0];
 }
 
-static bool c0_runs(hs *s, void *arg) {
-  (void)arg;
+static bool c0_runs(hs *s, void *) {
   return s->live[0][0] || s->live[1][0] || s->live[2][0];
 }
 
@@ -106,8 +99,7 @@ static bool has_begun_with_told_state(hs *s, void *arg) {
 
 /* It has gone on behind a cut. When the sides meet, only the state of that instance is left. An
  * instance that begins before its node has heard of the later claim is fenced. */
-static void a_child_that_backs_off_begins_with_a_later_state(void **state) {
-  (void)state;
+static void a_child_that_backs_off_begins_with_a_later_state(void **) {
   hs *s = hs_new(94);
   populate(s, 3);
   assert_true(hs_until(s, all_idle, NULL, 1000));
@@ -138,8 +130,7 @@ static void a_child_that_backs_off_begins_with_a_later_state(void **state) {
 }
 
 /* Random edits, some of them while a save is on its way. Once the second node loses its copy. */
-static void only_what_has_changed_is_sent(void **state) {
-  (void)state;
+static void only_what_has_changed_is_sent(void **) {
   enum { BYTES = 20000, ROUNDS = 200 };
   static uint8_t text[BYTES];
   hs *s = world(93, 2);

@@ -6,8 +6,7 @@ enum { IDS = 24, PATIENCE_MS = 30000 };
 static const char *const STATIC_QUORUM = "static_quorum quorum_size=2 startup_confirm=true";
 static const char *const DYNAMIC_QUORUM = "dynamic_quorum quorum_size=51";
 
-static void count_call(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void count_call(void *, hs_kid *k, ph_msg *m) {
   if (m->cls == PH_C_CALL)
     ph_hub_reply(k->proc, m->ref, hs_number_msg(k->proc->sys, PH_C_REPLY, ++k->heard));
 }
@@ -24,8 +23,7 @@ static hs *cluster(uint64_t seed, int nodes, const char *quorum) {
   return s;
 }
 
-static bool is_answered(hs *s, void *call) {
-  (void)s;
+static bool is_answered(hs *, void *call) {
   return !((hs_call *)call)->busy;
 }
 
@@ -38,8 +36,7 @@ static int64_t increment(hs *s, int node, int id, uint64_t ms) {
   return PH_ETIMEOUT;
 }
 
-static void of_concurrent_stops_one_succeeds(void **state) {
-  (void)state;
+static void of_concurrent_stops_one_succeeds(void **) {
   hs *s = cluster(1, 4, DYNAMIC_QUORUM);
   hs_start_all(s, 0, 0, IDS, "ok");
   hs_op stops[3];
@@ -56,8 +53,7 @@ static bool has_ended(hs *s, void *id) {
   return !ph_hub_find(s->n[0].hub, id, strlen(id));
 }
 
-static void a_repeated_stop_spares_the_next_start(void **state) {
-  (void)state;
+static void a_repeated_stop_spares_the_next_start(void **) {
   hs *s = cluster(2, 3, STATIC_QUORUM);
   int id = 0;
   char name[16] = "c0";
@@ -81,8 +77,7 @@ static void a_repeated_stop_spares_the_next_start(void **state) {
   hs_free(s);
 }
 
-static void a_start_follows_an_earlier_stop_of_its_node(void **state) {
-  (void)state;
+static void a_start_follows_an_earlier_stop_of_its_node(void **) {
   hs *s = cluster(3, 3, STATIC_QUORUM);
   hs_start_all(s, 0, 0, IDS, "ok");
   for (int id = 0; id < IDS; id++) assert_int_equal(increment(s, 1, id, PATIENCE_MS), 1);
@@ -98,8 +93,7 @@ static void a_start_follows_an_earlier_stop_of_its_node(void **state) {
   hs_free(s);
 }
 
-static void a_node_that_was_paused_denies_no_new_child(void **state) {
-  (void)state;
+static void a_node_that_was_paused_denies_no_new_child(void **) {
   hs *s = cluster(4, 3, DYNAMIC_QUORUM);
   hs_start_all(s, 0, IDS, 1, "ok");
   hs_ms(s, 100);
@@ -140,8 +134,7 @@ static void stop_while_claimant_is_paused(uint64_t seed, const char *quorum, int
   hs_free(s);
 }
 
-static void a_node_that_was_paused_brings_back_no_stopped_child(void **state) {
-  (void)state;
+static void a_node_that_was_paused_brings_back_no_stopped_child(void **) {
   const char *const quorums[] = {STATIC_QUORUM, DYNAMIC_QUORUM, "dynamic_quorum quorum_size=1"};
   for (size_t i = 0; i < sizeof quorums / sizeof *quorums; i++)
     for (uint64_t seed = 1; seed <= 20; seed++)
@@ -150,8 +143,7 @@ static void a_node_that_was_paused_brings_back_no_stopped_child(void **state) {
 }
 
 /* Two of four nodes keep a dynamic quorum if they lose the others one by one. */
-static void a_side_without_a_majority_denies_no_child(void **state) {
-  (void)state;
+static void a_side_without_a_majority_denies_no_child(void **) {
   hs *s = cluster(5, 4, "dynamic_quorum quorum_size=50");
   hs_start_all(s, 0, IDS, 1, "ok");
   hs_ms(s, 100);
@@ -164,8 +156,7 @@ static void a_side_without_a_majority_denies_no_child(void **state) {
 }
 
 /* A node that joins the minority gives it the strategy's quorum, and leases, but no vote. */
-static void leases_of_a_new_member_justify_no_denial(void **state) {
-  (void)state;
+static void leases_of_a_new_member_justify_no_denial(void **) {
   hs *s = cluster(6, 3, STATIC_QUORUM);
   hs_start_all(s, 0, IDS, 1, "ok");
   hs_ms(s, 100);
@@ -181,8 +172,7 @@ static void leases_of_a_new_member_justify_no_denial(void **state) {
 
 /* The only member that the observer reaches is stalled, and so cannot say that its quorum is gone.
  */
-static void an_observer_without_an_arbiter_denies_no_child(void **state) {
-  (void)state;
+static void an_observer_without_an_arbiter_denies_no_child(void **) {
   hs *s = cluster(7, 3, STATIC_QUORUM);
   hs_start_all(s, 0, IDS, 1, "ok");
   int observer = hs_observer(s);

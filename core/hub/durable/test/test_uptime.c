@@ -23,8 +23,7 @@ static uint64_t gain_in_a_minute(sc *s) {
   return uptime_of(s, 2).ms - before.ms;
 }
 
-static void it_stops_while_most_disks_are_full(void **state) {
-  (void)state;
+static void it_stops_while_most_disks_are_full(void **) {
   sc *s = measuring();
   s->w->n[1].disk.fails = s->w->n[2].disk.fails = PH_EDISKFULL;
   assert_int_equal(gain_in_a_minute(s), 0);
@@ -34,8 +33,7 @@ static void it_stops_while_most_disks_are_full(void **state) {
   sc_free(s);
 }
 
-static void it_advances_with_slow_disks_but_not_with_hanging_ones(void **state) {
-  (void)state;
+static void it_advances_with_slow_disks_but_not_with_hanging_ones(void **) {
   sc *s = measuring();
   for (int i = 0; i < 3; i++) s->w->n[i].disk.least_ms = 1500;
   assert_true(gain_in_a_minute(s) > MOST_OF_IT);
@@ -45,8 +43,7 @@ static void it_advances_with_slow_disks_but_not_with_hanging_ones(void **state) 
   sc_free(s);
 }
 
-static void a_leap_of_the_count_begins_another_era(void **state) {
-  (void)state;
+static void a_leap_of_the_count_begins_another_era(void **) {
   sc *s = measuring();
   uint64_t era = uptime_of(s, 2).era;
   s->w->n[0].hub->uptime.count.ms += MINUTE_MS;
@@ -57,8 +54,7 @@ static void a_leap_of_the_count_begins_another_era(void **state) {
   sc_free(s);
 }
 
-static void probes_end_with_the_demand(void **state) {
-  (void)state;
+static void probes_end_with_the_demand(void **) {
   sc *s = measuring();
   hs_ms(s->w, 16 * MINUTE_MS);
   uint64_t writes = s->w->n[1].disk.writes;

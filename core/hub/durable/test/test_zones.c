@@ -24,8 +24,7 @@ static int pick(world *w, int n) {
 
 /* ---- Load */
 
-static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void on_message(void *, hs_kid *k, ph_msg *m) {
   if (m->cls != PH_C_CALL) return;
   ph_hub_reply(k->proc, m->ref, hs_number_msg(k->proc->sys, PH_C_REPLY, ++k->heard));
 }
@@ -155,14 +154,13 @@ static void drain(world *w, int node) {
 
 /* ---- Tests */
 
-static void the_rule_follows_the_layout(void **state) {
+static void the_rule_follows_the_layout(void **) {
   static const struct {
     const char *layout;
     ph_zone_rule rule;
   } cases[] = {{"---", PH_ZONES_IGNORED},   {"aaa", PH_ZONES_IGNORED},
                {"aab", PH_ZONES_PREFERRED}, {"aabb-", PH_ZONES_PREFERRED},
                {"aabb", PH_ZONES_REQUIRED}, {"aabbc", PH_ZONES_REQUIRED}};
-  (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     world *w = begin(cases[i].layout, strlen(cases[i].layout) / 2 + 1, 1);
     assert_int_equal(w->s->n[0].hub->durable.zones.rule, cases[i].rule);
@@ -171,8 +169,7 @@ static void the_rule_follows_the_layout(void **state) {
   }
 }
 
-static void a_preferred_zone_is_given_up_while_it_is_down(void **state) {
-  (void)state;
+static void a_preferred_zone_is_given_up_while_it_is_down(void **) {
   world *w = begin("aab", 2, 1);
   assert_int_equal(ph__same_zone_states(w->s->n[0].hub), 0);
   crash(w, 2);
@@ -185,8 +182,7 @@ static void a_preferred_zone_is_given_up_while_it_is_down(void **state) {
   end(w);
 }
 
-static void a_required_zone_is_used_although_it_is_slow_or_drained(void **state) {
-  (void)state;
+static void a_required_zone_is_used_although_it_is_slow_or_drained(void **) {
   for (int is_slow = 0; is_slow < 2; is_slow++) {
     world *w = begin("aabc", 3, 1);
     for (int i = 2; i < 4; i++)
@@ -200,8 +196,7 @@ static void a_required_zone_is_used_although_it_is_slow_or_drained(void **state)
   }
 }
 
-static void states_of_sleeping_and_homeless_children_are_repaired(void **state) {
-  (void)state;
+static void states_of_sleeping_and_homeless_children_are_repaired(void **) {
   for (int is_homeless = 0; is_homeless < 2; is_homeless++) {
     world *w = begin("------", 4, 1);
     hs_ms(w->s, 3000);
@@ -219,12 +214,11 @@ static void states_of_sleeping_and_homeless_children_are_repaired(void **state) 
   }
 }
 
-static void absent_voters_stay_only_if_a_zone_would_gain_too_much(void **state) {
+static void absent_voters_stay_only_if_a_zone_would_gain_too_much(void **) {
   static const struct {
     const char *layout;
     size_t voters;
   } cases[] = {{"aabc", 4}, {"aabbc", 5}, {"aabbcc", 5}, {"aaaa", 3}, {"----", 3}};
-  (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     world *w = begin(cases[i].layout, 2, 1);
     int last = w->s->count - 1;
@@ -241,8 +235,7 @@ static void absent_voters_stay_only_if_a_zone_would_gain_too_much(void **state) 
   }
 }
 
-static void no_zone_gets_a_majority_while_another_is_replaced(void **state) {
-  (void)state;
+static void no_zone_gets_a_majority_while_another_is_replaced(void **) {
   for (uint64_t seed = 1; seed <= 4; seed++) {
     world *w = begin("aaabbcc", seed % 2 ? 4 : 0, seed);
     for (int i = 5; i < 7; i++) {
@@ -261,8 +254,7 @@ static void no_zone_gets_a_majority_while_another_is_replaced(void **state) {
   }
 }
 
-static void no_node_waits_for_a_replacement_that_has_crashed(void **state) {
-  (void)state;
+static void no_node_waits_for_a_replacement_that_has_crashed(void **) {
   world *w = begin("aaabbcc", 4, 1);
   ph_hub *h = w->s->n[0].hub;
   const ph_peer *old = ph__peer(h, w->s->n[6].hub->durable.peers.self->status.id);
@@ -334,8 +326,7 @@ static uint64_t variable(const char *name, uint64_t normal) {
   return text && *text ? strtoull(text, NULL, 10) : normal;
 }
 
-static void no_write_is_lost_with_a_zone_despite_slow_disks_and_deploys(void **state) {
-  (void)state;
+static void no_write_is_lost_with_a_zone_despite_slow_disks_and_deploys(void **) {
   uint64_t first = variable("PHUB_SPEC_SEED", 1);
   uint64_t count = variable("PHUB_ZONE_SEEDS", te_size(4, SEEDS)); /* one for each layout */
   for (uint64_t seed = first; seed < first + count; seed++) {

@@ -361,8 +361,7 @@ const ph_keyed_record *ph__keyed_next(const ph_keyed *k, ph_index_iter *it) {
   return NULL;
 }
 
-static bool any(const void *item, const void *key) {
-  (void)item, (void)key;
+static bool any(const void *, const void *) {
   return true;
 }
 

@@ -17,8 +17,7 @@ static ph_child *first_child(ph_hub *h) {
   return PH_FIRST(ph_child, &h->children.all, list);
 }
 
-static void a_wrong_counter_is_noticed(void **state) {
-  (void)state;
+static void a_wrong_counter_is_noticed(void **) {
   hs *s = healthy();
   ph_hub *h = s->n[0].hub;
   EXPECT_VIOLATION("children.count", h->children.count++, ph__check_hub(h));
@@ -32,8 +31,7 @@ static void a_wrong_counter_is_noticed(void **state) {
   hs_free(s);
 }
 
-static void a_child_out_of_step_with_its_state_is_noticed(void **state) {
-  (void)state;
+static void a_child_out_of_step_with_its_state_is_noticed(void **) {
   hs *s = healthy();
   ph_hub *h = s->n[0].hub;
   ph_child *c = first_child(h);
@@ -53,8 +51,7 @@ static void a_child_out_of_step_with_its_state_is_noticed(void **state) {
   hs_free(s);
 }
 
-static void live_starts_that_are_unsorted_or_ended_are_noticed(void **state) {
-  (void)state;
+static void live_starts_that_are_unsorted_or_ended_are_noticed(void **) {
   hs *s = healthy();
   ph_hub *h = s->n[0].hub;
   ph_row *r = first_child(h)->row;
@@ -69,8 +66,7 @@ static void live_starts_that_are_unsorted_or_ended_are_noticed(void **state) {
 }
 
 #if PH_CHECKED
-static void a_running_hub_checks_itself(void **state) {
-  (void)state;
+static void a_running_hub_checks_itself(void **) {
   hs *s = healthy();
   ph_hub *h = s->n[0].hub;
   ph_child *c = first_child(h);
@@ -80,8 +76,7 @@ static void a_running_hub_checks_itself(void **state) {
   hs_free(s);
 }
 
-static void a_transition_outside_the_tables_is_noticed(void **state) {
-  (void)state;
+static void a_transition_outside_the_tables_is_noticed(void **) {
   hs *s = healthy();
   ph_child *c = first_child(s->n[0].hub);
   EXPECT_VIOLATION("running -> starting", ph__child_becomes(c, PH_CH_STARTING));

@@ -4,8 +4,7 @@
 
 static int heard; /* messages, by all children */
 
-static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void on_message(void *, hs_kid *k, ph_msg *m) {
   heard++;
   ph_msg *reply = m->cls == PH_C_CALL ? ph_msg_bytes(k->proc->sys, PH_C_REPLY, "\x01", 1) : NULL;
   if (reply) assert_int_equal(ph_reply(k->proc->sys, m->from, m->ref, reply), 0);
@@ -34,15 +33,13 @@ static void cast(hs *s, int node, int id) { /* to a child that is known there */
   assert_int_equal(ph_hub_cast(s->n[node].hub, text, len, pid, m, true), 0);
 }
 
-static bool all_done(hs *s, void *arg) {
-  (void)s;
+static bool all_done(hs *, void *arg) {
   for (const hs_call *c = arg; c->s; c++)
     if (c->busy) return false;
   return true;
 }
 
-static bool has_heard(hs *s, void *arg) {
-  (void)s;
+static bool has_heard(hs *, void *arg) {
   return heard == *(const int *)arg;
 }
 
@@ -50,8 +47,7 @@ static bool runs(hs *s, void *arg) {
   return s->runs[*(const int *)arg] == 1;
 }
 
-static void a_child_is_started_once_however_many_need_it(void **state) {
-  (void)state;
+static void a_child_is_started_once_however_many_need_it(void **) {
   enum { IDS = 20, NODES = 3, EACH = 4, N = IDS * NODES * EACH };
   static hs_call c[N + 1];
   hs *s = world(1, NODES);
@@ -65,8 +61,7 @@ static void a_child_is_started_once_however_many_need_it(void **state) {
 }
 
 /* It reads its mailbox every 400 ms only, and ends before that. */
-static void one_that_ends_before_it_has_read_them_begins_anew(void **state) {
-  (void)state;
+static void one_that_ends_before_it_has_read_them_begins_anew(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = world(2, nodes);
     static hs_call c[7];
@@ -88,8 +83,7 @@ static void one_that_ends_before_it_has_read_them_begins_anew(void **state) {
 }
 
 /* They were on their way as it ended. */
-static void what_comes_too_late_begins_it_anew(void **state) {
-  (void)state;
+static void what_comes_too_late_begins_it_anew(void **) {
   hs *s = world(3, 3);
   static hs_call first[2], c[2];
   int id = 0, all = 3;
@@ -114,8 +108,7 @@ static void what_comes_too_late_begins_it_anew(void **state) {
 
 /* It has failed, begun again and ended for good while a cast to its first instance was on its way.
  */
-static void what_comes_two_instances_late_begins_it_anew(void **state) {
-  (void)state;
+static void what_comes_two_instances_late_begins_it_anew(void **) {
   hs *s = world(9, 2);
   static hs_call first[2];
   int id = 0, all = 2;
@@ -133,8 +126,7 @@ static void what_comes_two_instances_late_begins_it_anew(void **state) {
 }
 
 /* The returned cast carries the spec of its child. */
-static void a_cast_that_needs_its_child_follows_a_move(void **state) {
-  (void)state;
+static void a_cast_that_needs_its_child_follows_a_move(void **) {
   hs *s = world(13, 2);
   int id = 0, all = 1;
   hs_start_all(s, 0, id, 1, "lazy");
@@ -185,8 +177,7 @@ static void ends_after_two(void *ctx, hs_kid *k, ph_msg *m) {
 
 /* The far node hears of the arbiter's own start just after it has asked for one. Its call could be
  * heard, and the child end, before its start reaches the arbiter. */
-static void none_begins_for_a_message_that_was_heard(void **state) {
-  (void)state;
+static void none_begins_for_a_message_that_was_heard(void **) {
   places p;
   hs *s = apart(10, &p);
   static hs_call c[3];
@@ -210,8 +201,7 @@ static void call_again(hs_call *c) {
 
 /* Others are first again and again. Once they are done, the far node's call goes on at once: it
  * does not wait until its start is repeated, which is after 3 seconds. */
-static void a_start_that_others_forestall_is_asked_for_again_at_once(void **state) {
-  (void)state;
+static void a_start_that_others_forestall_is_asked_for_again_at_once(void **) {
   for (int calls = 10; calls <= 60; calls++) {
     places p;
     hs *s = apart(11, &p);
@@ -231,8 +221,7 @@ static void a_start_that_others_forestall_is_asked_for_again_at_once(void **stat
 }
 
 /* The child runs, and others use it, but the node that has started it does not know yet. */
-static void a_hub_that_leaves_does_not_take_its_start_back(void **state) {
-  (void)state;
+static void a_hub_that_leaves_does_not_take_its_start_back(void **) {
   places p;
   hs *s = apart(12, &p);
   static hs_call c[2];
@@ -249,13 +238,11 @@ static void a_hub_that_leaves_does_not_take_its_start_back(void **state) {
 }
 
 static int lost;
-static void on_log(void *ctx, hs_node *n, int level, const char *line) {
-  (void)ctx, (void)n, (void)level;
+static void on_log(void *, hs_node *, int, const char *line) {
   lost += strstr(line, "was lost") != NULL;
 }
 
-static void one_that_never_reads_is_started_three_times(void **state) {
-  (void)state;
+static void one_that_never_reads_is_started_three_times(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = world(4, nodes);
     static hs_call c[2];
@@ -285,8 +272,7 @@ static void one_that_never_reads_is_started_three_times(void **state) {
   }
 }
 
-static void a_stop_answers_them(void **state) {
-  (void)state;
+static void a_stop_answers_them(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = world(5, nodes);
     static hs_call c[7];
@@ -305,8 +291,7 @@ static void a_stop_answers_them(void **state) {
 }
 
 /* also while it fails, and waits for its next start */
-static void a_stop_answers_those_that_wait_for_its_next_start(void **state) {
-  (void)state;
+static void a_stop_answers_those_that_wait_for_its_next_start(void **) {
   hs *s = world(6, 3);
   static hs_call c[4], later[2];
   int id = 0;
@@ -329,8 +314,7 @@ static void a_stop_answers_those_that_wait_for_its_next_start(void **state) {
   hs_free(s);
 }
 
-static void one_that_cannot_start_says_why(void **state) {
-  (void)state;
+static void one_that_cannot_start_says_why(void **) {
   hs *s = world(7, 3);
   static hs_call c[4];
   memset(c, 0, sizeof c);
@@ -368,8 +352,7 @@ static bool without_memory(long n) {
   return tripped;
 }
 
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void each_allocation_may_fail(void **) {
   long step = te_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
   for (long n = 1; without_memory(n); n += step) continue;
 }

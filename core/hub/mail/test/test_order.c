@@ -16,8 +16,7 @@ static void end(hs *s) {
   free(s);
 }
 
-static void a_stop_right_behind_the_start(void **state) {
-  (void)state;
+static void a_stop_right_behind_the_start(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = world(1, nodes);
     hs_op a, b;
@@ -36,8 +35,7 @@ static void a_stop_right_behind_the_start(void **state) {
   }
 }
 
-static void a_stop_of_a_start_that_takes_its_time(void **state) {
-  (void)state;
+static void a_stop_of_a_start_that_takes_its_time(void **) {
   hs *s = world(2, 3);
   hs_op a, b;
   assert_int_equal(hs_start(s, 1, &a, 0, 20, "never", "permanent"), 0);
@@ -54,8 +52,7 @@ static void a_stop_of_a_start_that_takes_its_time(void **state) {
 }
 
 /* the start's failure may come first: then there is nothing to stop; either way it is gone */
-static void a_stop_of_a_start_that_fails(void **state) {
-  (void)state;
+static void a_stop_of_a_start_that_fails(void **) {
   hs *s = world(3, 3);
   hs_op a, b;
   assert_int_equal(hs_start(s, 0, &a, 0, 30, "fail", "permanent"), 0);
@@ -75,8 +72,7 @@ static void a_stop_of_a_start_that_fails(void **state) {
   end(s);
 }
 
-static void a_start_behind_the_stop_is_not_its_business(void **state) {
-  (void)state;
+static void a_start_behind_the_stop_is_not_its_business(void **) {
   hs *s = world(4, 3);
   hs_op a, b;
   assert_int_equal(hs_stop(s, 0, &b, 0, 10), 0);
@@ -105,8 +101,7 @@ static void expect(hs *s, int node, int id, bool start, bool ok) {
 
 /* What one node has been told holds for what another is asked then, though it may not have heard of
  * it. */
-static void each_answer_holds_for_the_next_request(void **state) {
-  (void)state;
+static void each_answer_holds_for_the_next_request(void **) {
   hs *s = world(6, 3);
   hs_options.check_existing = false;
   for (int i = 0; i < 300; i++) {
@@ -124,8 +119,7 @@ static void each_answer_holds_for_the_next_request(void **state) {
   end(s);
 }
 
-static void what_is_known_does_not_wait_for_a_silent_node(void **state) {
-  (void)state;
+static void what_is_known_does_not_wait_for_a_silent_node(void **) {
   hs *s = world(7, 3);
   hs_op a, b;
   hs_start_all(s, 1, 0, 30, "ok");
@@ -151,8 +145,7 @@ static void what_is_known_does_not_wait_for_a_silent_node(void **state) {
 
 /* The stop hangs on its way to n2, whose clock is behind: it comes when the ids are started there.
  */
-static void a_stop_that_comes_late_ends_nothing_that_was_started_since(void **state) {
-  (void)state;
+static void a_stop_that_comes_late_ends_nothing_that_was_started_since(void **) {
   hs *s = world(8, 3);
   hs_op a, b;
   ph_memnet_skew(s->net, 0, 10000);
@@ -182,8 +175,7 @@ static bool decides(hs *s, int node, int id) {
 /* Node 2 decides about a child that runs elsewhere, and is stopped before it reads a stop. The
  * child ends by itself, so the others answer the stop without it, and node 0, whose clock is
  * behind, starts the child anew. Node 2 wakes and reads the stop while it has no quorum. */
-static void a_stop_of_an_earlier_view_ends_nothing(void **state) {
-  (void)state;
+static void a_stop_of_an_earlier_view_ends_nothing(void **) {
   enum { IDS = 30 };
   hs *s = hs_new(9);
   hs_op o;
@@ -219,8 +211,7 @@ static void a_stop_of_an_earlier_view_ends_nothing(void **state) {
 }
 
 /* deaf children take 5 s to end, longer than it takes to repeat a request that has no answer */
-static void a_start_behind_a_stop_that_takes_its_time(void **state) {
-  (void)state;
+static void a_start_behind_a_stop_that_takes_its_time(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = world(5, nodes);
     hs_op a, b;
@@ -242,8 +233,7 @@ static void a_start_behind_a_stop_that_takes_its_time(void **state) {
 
 /* Node 2 is in a long call: it finds a stop, a start from another node, and the stop once more, as
  * it had no answer. */
-static void a_stop_that_comes_twice_counts_once(void **state) {
-  (void)state;
+static void a_stop_that_comes_twice_counts_once(void **) {
   hs *s = world(8, 3);
   hs_op a, b;
   hs_start_all(s, 0, 0, 30, "deaf");
@@ -263,8 +253,7 @@ static void a_stop_that_comes_twice_counts_once(void **state) {
   end(s);
 }
 
-static void the_node_that_decides_dies_between(void **state) {
-  (void)state;
+static void the_node_that_decides_dies_between(void **) {
   for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     hs *s = world(10 + seed, 3);
     hs_op a, b;

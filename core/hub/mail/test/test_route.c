@@ -40,8 +40,7 @@ static void ask(hs *s, int node, way *w, int id, uint64_t ms) {
   w->done = w->err != PH_EAGAIN;
 }
 
-static bool is_done(hs *s, void *arg) {
-  (void)s;
+static bool is_done(hs *, void *arg) {
   return ((way *)arg)->done;
 }
 
@@ -60,8 +59,7 @@ static int id_at(hs *s, int owner, int from) {
   }
 }
 
-static void what_runs_is_known_at_once(void **state) {
-  (void)state;
+static void what_runs_is_known_at_once(void **) {
   hs *s = hs_world(1, 3);
   way w;
   hs_start_all(s, 0, 0, 30, "ok");
@@ -86,8 +84,7 @@ static void what_runs_is_known_at_once(void **state) {
 }
 
 /* also on the node that asked for the start, the moment it asks */
-static void it_waits_for_a_slow_start(void **state) {
-  (void)state;
+static void it_waits_for_a_slow_start(void **) {
   hs *s = hs_world(2, 3);
   way own, other;
   hs_op o;
@@ -123,8 +120,7 @@ static void it_waits_for_a_slow_start(void **state) {
 }
 
 /* the signal is on its way, and the process still there */
-static void it_waits_for_who_follows_a_killed_one(void **state) {
-  (void)state;
+static void it_waits_for_who_follows_a_killed_one(void **) {
   hs *s = hs_world(11, 1);
   way w;
   hs_start_all(s, 0, 0, 1, "ok");
@@ -142,8 +138,7 @@ static void it_waits_for_who_follows_a_killed_one(void **state) {
 
 /* A child was about to move, and has not taken a call. Before the caller asks again, the move has
  * failed, and all know that the same process works on. */
-static void a_process_that_seems_dead_may_work_on(void **state) {
-  (void)state;
+static void a_process_that_seems_dead_may_work_on(void **) {
   hs *s = hs_world(12, 2);
   way w = {.route.done = on_done};
   hs_start_all(s, 0, 0, 1, "ok");
@@ -156,8 +151,7 @@ static void a_process_that_seems_dead_may_work_on(void **state) {
   hs_free(s);
 }
 
-static void it_waits_while_a_child_moves(void **state) {
-  (void)state;
+static void it_waits_while_a_child_moves(void **) {
   hs *s = hs_world(3, 2);
   way *w = calloc(200, sizeof *w);
   int waited = 0, moved = 0;
@@ -189,8 +183,7 @@ static void it_waits_while_a_child_moves(void **state) {
   hs_free(s);
 }
 
-static void an_unknown_id_is_asked_of_its_arbiter(void **state) {
-  (void)state;
+static void an_unknown_id_is_asked_of_its_arbiter(void **) {
   hs *s = hs_world(4, 3);
   way w;
   int here = id_at(s, 0, 100), there = id_at(s, 1, 200), late = id_at(s, 1, 300);
@@ -217,8 +210,7 @@ static void an_unknown_id_is_asked_of_its_arbiter(void **state) {
 }
 
 /* the question is lost, or its arbiter goes, or is another one by now */
-static void a_question_that_is_lost_is_asked_again(void **state) {
-  (void)state;
+static void a_question_that_is_lost_is_asked_again(void **) {
   hs *s = hs_world(5, 3);
   way w[30];
   for (int i = 0; i < 10; i++) ask(s, 0, &w[i], id_at(s, 1, 100 * i), UINT64_MAX);
@@ -239,8 +231,7 @@ static void a_question_that_is_lost_is_asked_again(void **state) {
 }
 
 /* while views differ nobody is the arbiter: then somebody is */
-static void a_question_waits_for_one_view(void **state) {
-  (void)state;
+static void a_question_waits_for_one_view(void **) {
   hs *s = hs_world(6, 2);
   ph_hub *h = s->n[0].hub;
   way w[300];
@@ -263,8 +254,7 @@ static void a_question_waits_for_one_view(void **state) {
 
 /* Whom a new hub sees first may not have heard of what was started a moment ago: its word is no
  * answer. */
-static void a_new_hub_finds_what_was_started_as_it_came(void **state) {
-  (void)state;
+static void a_new_hub_finds_what_was_started_as_it_came(void **) {
   hs *s = hs_world(12, 4);
   way w[20];
   for (int far = 0; far < 2; far++) /* 0 and 1 are far from 2 and 3 */
@@ -287,8 +277,7 @@ static void a_new_hub_finds_what_was_started_as_it_came(void **state) {
 }
 
 /* The arbiter's word is on its way as the child is started: it holds for who asked before. */
-static void who_asks_after_a_start_finds_the_child(void **state) {
-  (void)state;
+static void who_asks_after_a_start_finds_the_child(void **) {
   hs *s = hs_world(13, 3);
   way before, after;
   int id = id_at(s, 1, 0);
@@ -308,8 +297,7 @@ static void who_asks_after_a_start_finds_the_child(void **state) {
 }
 
 /* The news of its end comes before that of the next start. */
-static void a_child_that_was_started_anew_is_found(void **state) {
-  (void)state;
+static void a_child_that_was_started_anew_is_found(void **) {
   hs *s = hs_world(14, 3);
   way w;
   hs_op first, stop;
@@ -330,15 +318,13 @@ static void a_child_that_was_started_anew_is_found(void **state) {
   hs_free(s);
 }
 
-static void count_message(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)k;
+static void count_message(void *ctx, hs_kid *, ph_msg *m) {
   *(int *)ctx += m->cls == PH_C_CAST;
 }
 
 /* The cast arrives when the child has exited, and a caller on its node waits for the next start. If
  * the cast waited too, it could arrive after its sender's later messages. */
-static void a_late_cast_does_not_wait_for_the_next_start(void **state) {
-  (void)state;
+static void a_late_cast_does_not_wait_for_the_next_start(void **) {
   hs *s = hs_new(15);
   way w;
   hs_op first, second;
@@ -366,8 +352,7 @@ static void a_late_cast_does_not_wait_for_the_next_start(void **state) {
   hs_free(s);
 }
 
-static void a_route_may_time_out_or_be_cancelled(void **state) {
-  (void)state;
+static void a_route_may_time_out_or_be_cancelled(void **) {
   hs *s = hs_world(7, 2);
   way late, cancelled, patient;
   hs_op o;
@@ -391,8 +376,7 @@ static void a_route_may_time_out_or_be_cancelled(void **state) {
   hs_free(s);
 }
 
-static void answers_come_in_the_order_of_the_questions(void **state) {
-  (void)state;
+static void answers_come_in_the_order_of_the_questions(void **) {
   enum { N = 50 };
   hs *s = hs_world(8, 2);
   way w[N], more;
@@ -419,8 +403,7 @@ static void answers_come_in_the_order_of_the_questions(void **state) {
   hs_free(s);
 }
 
-static void the_last_may_cancel_all_others(void **state) {
-  (void)state;
+static void the_last_may_cancel_all_others(void **) {
   hs *s = hs_world(9, 1);
   way a, b;
   hs_op o;
@@ -437,8 +420,7 @@ static void the_last_may_cancel_all_others(void **state) {
 }
 
 /* At once, or, when it leaves, once its time is over: their child may yet run elsewhere. */
-static void a_hub_that_ends_answers_all(void **state) {
-  (void)state;
+static void a_hub_that_ends_answers_all(void **) {
   enum { N = 2000 };
   for (int leaves = 0; leaves < 2; leaves++) {
     hs *s = hs_world(10, 2);
@@ -464,8 +446,7 @@ static void a_hub_that_ends_answers_all(void **state) {
   }
 }
 
-static void nobody_waits_for_a_child_that_stops_for_good(void **state) {
-  (void)state;
+static void nobody_waits_for_a_child_that_stops_for_good(void **) {
   for (int nodes = 1; nodes <= 2; nodes++) {
     hs *s = hs_world(12, nodes);
     way stops, runs;
@@ -488,8 +469,7 @@ static void nobody_waits_for_a_child_that_stops_for_good(void **state) {
   }
 }
 
-static void without_memory_nothing_waits(void **state) {
-  (void)state;
+static void without_memory_nothing_waits(void **) {
   hs *s = hs_world(11, 2);
   way w;
   for (int known = 0; known < 2; known++) {
@@ -516,8 +496,7 @@ static void without_memory_nothing_waits(void **state) {
 }
 
 /* Those that are there lack a quorum. */
-static void a_leaver_does_not_say_that_a_child_is_unknown(void **state) {
-  (void)state;
+static void a_leaver_does_not_say_that_a_child_is_unknown(void **) {
   hs *s = hs_world(31, 2);
   ph_hub *h = s->n[0].hub;
   ph_pid pid;

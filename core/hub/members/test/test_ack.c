@@ -6,8 +6,7 @@ enum { FENCES = 3 };
 static ph_fence fences[FENCES];
 static int fired[FENCES], count;
 
-static void done(ph_hub *h, ph_fence *f) {
-  (void)h;
+static void done(ph_hub *, ph_fence *f) {
   fired[count++] = (int)(f - fences);
 }
 
@@ -20,8 +19,7 @@ static void fence_all(hs *s, ph_audience who, uint64_t ms) {
   }
 }
 
-static void fences_fire_in_their_order_once_all_know(void **state) {
-  (void)state;
+static void fences_fire_in_their_order_once_all_know(void **) {
   hs *s = hs_world(1, 3);
   hs_pause(s, 2, true);
   fence_all(s, PH_ALL, 10);
@@ -36,8 +34,7 @@ static void fences_fire_in_their_order_once_all_know(void **state) {
   hs_free(s);
 }
 
-static void a_member_whose_link_breaks_is_asked_again(void **state) {
-  (void)state;
+static void a_member_whose_link_breaks_is_asked_again(void **) {
   hs *s = hs_world(2, 3);
   const ph_port *port = &s->n[0].hub->sys->port;
   const ph_nodeent *last = PH_CONTAINER(s->n[0].hub->members.all.prev, ph_member, all)->node;
@@ -49,8 +46,7 @@ static void a_member_whose_link_breaks_is_asked_again(void **state) {
   hs_free(s);
 }
 
-static void a_second_holder_that_hangs_is_replaced(void **state) {
-  (void)state;
+static void a_second_holder_that_hangs_is_replaced(void **) {
   hs *s = hs_world(3, 3);
   fence_all(s, PH_SECOND, 10);
   assert_int_equal(count, FENCES);

@@ -17,16 +17,14 @@ static void assert_batches_are_small(const hs *s) {
   }
 }
 
-static bool is_purged(hs *s, void *arg) {
-  (void)arg;
+static bool is_purged(hs *s, void *) {
   for (int node = 0; node < s->count; node++)
     if (s->n[node].hub->durable.registers.tombstones) return false;
   return true;
 }
 
 /* The purge of tombstones sends a burst to every member, and no small batch follows it. */
-static void a_burst_that_nothing_follows_is_released(void **state) {
-  (void)state;
+static void a_burst_that_nothing_follows_is_released(void **) {
   hs *s = hs_world(1, NODES);
   s->durable = true;
   hs_start_all(s, 0, 0, CHILDREN, "ok");

@@ -28,8 +28,7 @@ static void cut(hs *s, bool now) {
     for (int k = s->count / 2; k < s->count; k++) hs_cut(s, i, k, now);
 }
 
-static bool apart(hs *s, void *arg) {
-  (void)arg;
+static bool apart(hs *s, void *) {
   for (int i = 0; i < s->count; i++)
     if (s->n[i].hub->members.others != (size_t)s->count / 2 - 1 || !s->n[i].hub->view.agreed)
       return false;
@@ -53,8 +52,7 @@ static double heal(const char *strategy) {
   return bytes;
 }
 
-static void halves_meet(void **state) {
-  (void)state;
+static void halves_meet(void **) {
   double pubsub = heal("pubsub"), gossip = heal("gossip");
   print_message("%.0f KB, with gossip %.0f KB\n", pubsub / 1024, gossip / 1024);
   assert_true(gossip < pubsub * 1.5);
@@ -62,15 +60,13 @@ static void halves_meet(void **state) {
 
 /* ---- All nodes call a child that has just started */
 
-static void done(ph_route *r, int err, ph_pid pid) {
-  (void)r;
+static void done(ph_route *, int err, ph_pid pid) {
   assert_int_equal(err, 0);
   assert_true(pid != 0);
 }
 
-static bool is_done(hs *s, void *arg) {
+static bool is_done(hs *, void *arg) {
   const hs_op *o = arg;
-  (void)s;
   return o->done;
 }
 
@@ -107,8 +103,7 @@ static double frames_a_child(int nodes, bool call) {
   return frames;
 }
 
-static void all_call_a_new_child(void **state) {
-  (void)state;
+static void all_call_a_new_child(void **) {
   double silent = frames_a_child(24, false), calls = frames_a_child(24, true);
   print_message("%.0f messages a child, %.0f if all call it\n", silent, calls);
   assert_true(calls < silent * 2);
@@ -122,8 +117,7 @@ static double frames_a_second(hs *s) {
   return (sent(s, false) - before) / 10 / s->count;
 }
 
-static void a_busy_node(void **state) {
-  (void)state;
+static void a_busy_node(void **) {
   hs_op o;
   hs *s = world("gossip", 24);
   double quiet = frames_a_second(s);

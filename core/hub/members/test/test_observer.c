@@ -19,8 +19,7 @@ static hs *with_children(uint64_t seed, int nodes) {
   return s;
 }
 
-static void coming_and_going_moves_no_child(void **state) {
-  (void)state;
+static void coming_and_going_moves_no_child(void **) {
   hs *s = with_children(1, 3);
   uint64_t view = s->n[0].hub->view.hash;
   int left = hs_observer(s), crashed = hs_observer(s);
@@ -37,8 +36,7 @@ static void coming_and_going_moves_no_child(void **state) {
 }
 
 /* It has all children from the observer before it hears of the members that run them. */
-static void a_member_that_joins_through_it_starts_no_child_twice(void **state) {
-  (void)state;
+static void a_member_that_joins_through_it_starts_no_child_twice(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = with_children(seed, 2);
     int o = hs_observer(s);
@@ -56,8 +54,7 @@ static void a_member_that_joins_through_it_starts_no_child_twice(void **state) {
   }
 }
 
-static void it_starts_reaches_and_stops_children_elsewhere(void **state) {
-  (void)state;
+static void it_starts_reaches_and_stops_children_elsewhere(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = with_children(seed, 3);
     int o = hs_observer(s);
@@ -101,8 +98,7 @@ static uint64_t time_of(hs *s, bool dies) {
   return (ph_memnet_now(s->net) - from) / PH_MS(1);
 }
 
-static void one_that_stands_still_or_dies_holds_nobody_up(void **state) {
-  (void)state;
+static void one_that_stands_still_or_dies_holds_nobody_up(void **) {
   for (int how = 0; how < 8; how++) {
     bool dies = how & 1;
     uint64_t took[2];
@@ -124,8 +120,7 @@ static void one_that_stands_still_or_dies_holds_nobody_up(void **state) {
 }
 
 /* The members answer for the stalled observer that it runs nothing. */
-static void a_member_joins_beside_a_stalled_one_and_resets_no_link(void **state) {
-  (void)state;
+static void a_member_joins_beside_a_stalled_one_and_resets_no_link(void **) {
   hs *s = with_children(12, 2);
   int o = hs_observer(s), member = hs_add_bare(s);
   hs_join(s, member, 0);
@@ -142,14 +137,12 @@ static void a_member_joins_beside_a_stalled_one_and_resets_no_link(void **state)
   hs_free(s);
 }
 
-static bool is_answered(hs *s, void *arg) {
-  (void)s;
+static bool is_answered(hs *, void *arg) {
   return ((const hs_op *)arg)->done;
 }
 
 /* The arbiters of some ids are on a node whose Lua stands still. */
-static void its_starts_are_answered_beside_a_busy_member(void **state) {
-  (void)state;
+static void its_starts_are_answered_beside_a_busy_member(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = with_children(seed, 4);
     int o = hs_observer(s);
@@ -170,8 +163,7 @@ static void its_starts_are_answered_beside_a_busy_member(void **state) {
 }
 
 /* What it was told that it has started, two members know: it counts for none of them. */
-static void its_starts_outlive_it_and_the_node_that_runs_them(void **state) {
-  (void)state;
+static void its_starts_outlive_it_and_the_node_that_runs_them(void **) {
   for (uint64_t seed = 1; seed <= 3 * SEEDS; seed += te_stride()) {
     hs *s = hs_world(seed, 3);
     hs_op op;
@@ -195,8 +187,7 @@ static void its_starts_outlive_it_and_the_node_that_runs_them(void **state) {
 
 /* ---- Before the first member, and after the last */
 
-static void one_that_is_there_first_waits_for_members(void **state) {
-  (void)state;
+static void one_that_is_there_first_waits_for_members(void **) {
   hs *s = hs_new(3);
   hs_op o;
   s->config.observes = true;
@@ -220,8 +211,7 @@ static bool knows_none(hs *s, void *arg) {
 }
 
 /* Whether they leave or die, their children have ended, and no later member is to run them. */
-static void it_says_that_children_have_ended_with_the_last_member(void **state) {
-  (void)state;
+static void it_says_that_children_have_ended_with_the_last_member(void **) {
   for (int dies = 0; dies < 2; dies++) {
     hs *s = with_children(4, 3);
     hs_release(s, 0, 70, 1, "oo");
@@ -247,8 +237,7 @@ static void it_says_that_children_have_ended_with_the_last_member(void **state) 
 }
 
 /* Its hub begins when the two nodes are connected already. */
-static void a_member_may_be_alone_with_it(void **state) {
-  (void)state;
+static void a_member_may_be_alone_with_it(void **) {
   hs *s = hs_new(11);
   (void)hs_observer(s);
   int member = hs_add_bare(s);
@@ -261,9 +250,8 @@ static void a_member_may_be_alone_with_it(void **state) {
 }
 
 /* Their answers take longer than a hub waits before it asks others, too. */
-static void many_of_them_far_away_come_to_rest(void **state) {
+static void many_of_them_far_away_come_to_rest(void **) {
   enum { NODES = 8, FAR_US = 60000 };
-  (void)state;
   hs *s = with_children(1, 2);
   while (s->count < NODES) hs_observer(s);
   hs_rest(s, KIDS);
@@ -281,8 +269,7 @@ static void many_of_them_far_away_come_to_rest(void **state) {
 /* ---- Messages */
 
 /* Children move with their state while an observer sends to them. */
-static void its_messages_keep_their_order_while_children_move(void **state) {
-  (void)state;
+static void its_messages_keep_their_order_while_children_move(void **) {
   for (uint64_t seed = 1; seed <= 2 * SEEDS; seed += te_stride()) {
     uint32_t sent = 0;
     hs *s = ct_world(seed, 2, seed % 2);
@@ -315,9 +302,8 @@ static void its_messages_keep_their_order_while_children_move(void **state) {
 
 /* Moves do not wait for this observer. Its messages to the children's old node are still on their
  * way when it learns of the new instances. With half of the seeds, the old ones end slowly. */
-static void its_messages_keep_their_order_if_the_old_node_is_far_away(void **state) {
+static void its_messages_keep_their_order_if_the_old_node_is_far_away(void **) {
   enum { MESSAGES = 150 };
-  (void)state;
   for (uint64_t seed = 1; seed <= 2 * SEEDS; seed += te_stride()) {
     ct.exit_work = seed % 4 < 2 ? 300 : 0;
     memset(ct.free, 0, sizeof ct.free);
@@ -369,19 +355,16 @@ static hs *with_a_moved_child(int *id) {
   return s;
 }
 
-static bool call_is_over(hs *s, void *call) {
-  (void)s;
+static bool call_is_over(hs *, void *call) {
   return !((const hs_call *)call)->busy;
 }
 
-static void answer_call(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void answer_call(void *, hs_kid *k, ph_msg *m) {
   ph_msg *reply = hs_number_msg(k->proc->sys, PH_C_REPLY, 1);
   assert_int_equal(ph_reply(k->proc->sys, m->from, m->ref, reply), 0);
 }
 
-static void a_slow_member_delays_a_call_to_a_moved_child_only_briefly(void **state) {
-  (void)state;
+static void a_slow_member_delays_a_call_to_a_moved_child_only_briefly(void **) {
   int id;
   hs *s = with_a_moved_child(&id);
   s->hooks.message = answer_call;
@@ -392,8 +375,7 @@ static void a_slow_member_delays_a_call_to_a_moved_child_only_briefly(void **sta
   hs_free(s);
 }
 
-static void a_call_with_a_spec_starts_a_child_that_was_stopped_after_its_move(void **state) {
-  (void)state;
+static void a_call_with_a_spec_starts_a_child_that_was_stopped_after_its_move(void **) {
   int id;
   hs *s = with_a_moved_child(&id);
   s->hooks.message = answer_call;
@@ -407,8 +389,7 @@ static void a_call_with_a_spec_starts_a_child_that_was_stopped_after_its_move(vo
 }
 
 /* Each turn of its takes longer than the others wait. */
-static void none_of_its_messages_is_lost_if_it_is_slow(void **state) {
-  (void)state;
+static void none_of_its_messages_is_lost_if_it_is_slow(void **) {
   for (uint64_t seed = 1; seed <= 2 * SEEDS; seed += te_stride()) {
     uint32_t sent = 0;
     hs *s = ct_world(seed, 2, seed % 2);
@@ -432,8 +413,7 @@ static void none_of_its_messages_is_lost_if_it_is_slow(void **state) {
 
 /* ---- Strategies */
 
-static void it_is_no_part_of_a_quorum(void **state) {
-  (void)state;
+static void it_is_no_part_of_a_quorum(void **) {
   static const char *const all[] = {"dynamic_quorum quorum_size=51", "static_quorum quorum_size=2",
                                     "majority_quorum"};
   for (int i = 0; i < 3; i++) {
@@ -458,8 +438,7 @@ static void it_is_no_part_of_a_quorum(void **state) {
 }
 
 /* It lacks the distribution strategy of the members, and was given others than they. */
-static void its_strategies_do_not_matter(void **state) {
-  (void)state;
+static void its_strategies_do_not_matter(void **) {
   hs *s = hs_new(6);
   hs_mirror(s, true);
   hs_strategy(s, PH_REDUNDANCY, "replication replication_factor=2");
@@ -480,8 +459,7 @@ static void its_strategies_do_not_matter(void **state) {
   hs_free(s);
 }
 
-static void gossip_reaches_it(void **state) {
-  (void)state;
+static void gossip_reaches_it(void **) {
   hs *s = hs_new(8);
   hs_strategy(s, PH_SYNCHRONIZATION, "gossip recipients=1 sync_interval=600000");
   hs_form(s, 5);

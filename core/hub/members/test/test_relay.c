@@ -6,11 +6,7 @@ enum { NODES = 9, CHILDREN = 300 };
 
 static int asked; /* how often changes had to be asked for */
 
-static void count(void *ctx, hs_node *n, const char *what, const char *about, size_t len) {
-  (void)ctx;
-  (void)n;
-  (void)about;
-  (void)len;
+static void count(void *, hs_node *, const char *what, const char *, size_t) {
   asked += strcmp(what, "changes that came through others are asked for") == 0;
 }
 
@@ -24,8 +20,7 @@ static hs *world(uint64_t seed) {
   return s;
 }
 
-static void changes_reach_all_unasked(void **state) {
-  (void)state;
+static void changes_reach_all_unasked(void **) {
   hs *s = world(1);
   for (int i = 0; i < NODES; i++) hs_start_all(s, i, i * CHILDREN, CHILDREN, "ok");
   hs_rest(s, NODES * CHILDREN);
@@ -43,8 +38,7 @@ static bool others_know(hs *s, void *arg) {
 }
 
 /* A node that hangs keeps those behind it from nothing. */
-static void what_does_not_come_is_asked_for(void **state) {
-  (void)state;
+static void what_does_not_come_is_asked_for(void **) {
   int known = 0;
   hs *s = world(2);
   hs_pause(s, 4, true);
@@ -81,8 +75,7 @@ static void all_know_in_time(hs *s, int children, uint64_t gap, int hangs) {
 }
 
 /* However many changes a node that hangs has kept back, none is later than one alone. */
-static void many_that_do_not_come_are_no_later(void **state) {
-  (void)state;
+static void many_that_do_not_come_are_no_later(void **) {
   hs *s = hs_new(7);
   hs_strategy(s, PH_SYNCHRONIZATION, "gossip");
   hs_form(s, 6);
@@ -92,23 +85,17 @@ static void many_that_do_not_come_are_no_later(void **state) {
 }
 
 /* A strategy of the host's that loses all changes */
-static void lose(void *arg, const ph_buf *changes, bool adds) {
-  (void)arg;
-  (void)changes;
-  (void)adds;
-}
+static void lose(void *, const ph_buf *, bool) {}
 
 static int spread(void *self, ph_hub *h, ph_buf *changes) {
   return ph__relay_by(h, changes, lose, self);
 }
 
-static void tick(void *self, ph_hub *h) {
-  (void)self;
+static void tick(void *, ph_hub *h) {
   ph__send_digest(h, NULL, false);
 }
 
-static uint64_t interval(void *self) {
-  (void)self;
+static uint64_t interval(void *) {
   return 15000;
 }
 
@@ -119,8 +106,7 @@ static const ph_synchronization loses = {
     .interval = interval,
 };
 
-static void what_a_strategy_loses_is_no_later(void **state) {
-  (void)state;
+static void what_a_strategy_loses_is_no_later(void **) {
   hs *s = hs_new(9);
   s->config.own[PH_SYNCHRONIZATION] = &loses.is;
   hs_strategy(s, PH_SYNCHRONIZATION, "loses");
@@ -130,8 +116,7 @@ static void what_a_strategy_loses_is_no_later(void **state) {
 }
 
 /* Its last changes have reached some, and all come to the same. */
-static void the_writer_ends_at_once(void **state) {
-  (void)state;
+static void the_writer_ends_at_once(void **) {
   for (uint64_t seed = 10; seed < 22; seed += te_stride()) {
     hs_op o, p;
     hs *s = world(seed);
@@ -155,8 +140,7 @@ static void the_writer_ends_at_once(void **state) {
 }
 
 /* So much waits for them that its link is made anew, and no other. */
-static void a_member_never_sends_its_changes(void **state) {
-  (void)state;
+static void a_member_never_sends_its_changes(void **) {
   enum { FRAMES = 70, BYTES = 1 << 20 };
   hs *s = world(3);
   ph_hub *h = s->n[0].hub;
@@ -205,8 +189,7 @@ static void come(ph_hub *h, ph_hub *writer, uint64_t number) {
 
 static te *poor; /* a node's memory, which lacks room for one large message */
 
-static void *refuse_one(void *ctx, void *p, size_t n) {
-  (void)ctx;
+static void *refuse_one(void *, void *p, size_t n) {
   if (!p && n > 8000 && poor->failed == 0) {
     poor->failed++;
     return NULL;
@@ -220,16 +203,14 @@ static ph_member *first_of_last(hs *s) { /* node 1, as the newcomer sees it */
   return n ? ph__member(h, n) : NULL;
 }
 
-static bool has_met(hs *s, void *arg) {
+static bool has_met(hs *s, void *) {
   const ph_member *m = first_of_last(s);
-  (void)arg;
   return m && m->phase == PH_MEETING && m->gen == 0;
 }
 
 /* A newcomer hears what runs on a node while changes of that node are on their way to it, and has
  * no memory to keep all of it until they come. */
-static void what_waits_is_lost_for_lack_of_memory(void **state) {
-  (void)state;
+static void what_waits_is_lost_for_lack_of_memory(void **) {
   enum { KIDS = 4000 };
   uint8_t number = 7;
   hs *s = hs_new(8);
@@ -254,8 +235,7 @@ static void what_waits_is_lost_for_lack_of_memory(void **state) {
 }
 
 /* There are always some on their way, but little waits at a time. */
-static void a_member_never_stops_to_make_changes(void **state) {
-  (void)state;
+static void a_member_never_stops_to_make_changes(void **) {
   enum { BYTES = 1 << 20 };
   hs *s = world(6);
   ph_hub *h = s->n[0].hub;
@@ -279,8 +259,7 @@ static void a_member_never_stops_to_make_changes(void **state) {
 }
 
 /* It lacks a strategy that the others go by, and has given all away. */
-static void a_hub_that_steps_aside_waits_for_nothing(void **state) {
-  (void)state;
+static void a_hub_that_steps_aside_waits_for_nothing(void **) {
   hs *s = world(5);
   ph_hub *h = s->n[0].hub;
   ph_member *m = PH_CONTAINER(h->members.all.next, ph_member, all);
@@ -297,8 +276,7 @@ static void a_hub_that_steps_aside_waits_for_nothing(void **state) {
 }
 
 /* A synchronisation strategy gives one member after the other what that one may lack. */
-static void what_a_strategy_gives_to_one_member_costs_the_others_nothing(void **state) {
-  (void)state;
+static void what_a_strategy_gives_to_one_member_costs_the_others_nothing(void **) {
   hs *s = hs_world(4, 3);
   hs_start_all(s, 0, 0, 10, "ok");
   for (int i = 0; i < 100; i++) {

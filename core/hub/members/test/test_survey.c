@@ -11,8 +11,7 @@ static void on_done(ph_survey *x) {
   if (x->rows[0].err == PH_ENOTALIVE) ph_survey_end(x);
 }
 
-static bool is_done(hs *s, void *arg) {
-  (void)s;
+static bool is_done(hs *, void *arg) {
   return ((asked *)arg)->done > 0;
 }
 
@@ -45,8 +44,7 @@ static int runs_on(hs *s, int node, const ph_nodeent *on) {
   return n;
 }
 
-static void everyone_answers_and_is_known_then(void **state) {
-  (void)state;
+static void everyone_answers_and_is_known_then(void **) {
   hs *s = hs_world(1, 3);
   asked a;
   hs_start_all(s, 0, 0, 3000, "ok");
@@ -65,8 +63,7 @@ static void everyone_answers_and_is_known_then(void **state) {
   hs_free(s);
 }
 
-static void a_node_alone_answers_itself(void **state) {
-  (void)state;
+static void a_node_alone_answers_itself(void **) {
   hs *s = hs_world(2, 1);
   asked a;
   assert_int_equal(ask(s, 0, &a, 5000), 0);
@@ -76,8 +73,7 @@ static void a_node_alone_answers_itself(void **state) {
   hs_free(s);
 }
 
-static void a_silent_node_times_out_alone(void **state) {
-  (void)state;
+static void a_silent_node_times_out_alone(void **) {
   hs *s = hs_world(3, 4);
   asked a, b;
   hs_pause(s, 1, true);
@@ -94,8 +90,7 @@ static void a_silent_node_times_out_alone(void **state) {
   hs_free(s);
 }
 
-static void a_node_that_dies_is_said_to(void **state) {
-  (void)state;
+static void a_node_that_dies_is_said_to(void **) {
   hs *s = hs_world(4, 3);
   asked a;
   hs_pause(s, 2, true);
@@ -107,8 +102,7 @@ static void a_node_that_dies_is_said_to(void **state) {
   hs_free(s);
 }
 
-static void a_broken_link_loses_no_answer(void **state) {
-  (void)state;
+static void a_broken_link_loses_no_answer(void **) {
   hs *s = hs_world(5, 3);
   for (int i = 0; i < 20; i++) {
     asked a;
@@ -121,8 +115,7 @@ static void a_broken_link_loses_no_answer(void **state) {
   hs_free(s);
 }
 
-static void the_end_of_the_hub_ends_it(void **state) {
-  (void)state;
+static void the_end_of_the_hub_ends_it(void **) {
   hs *s = hs_world(6, 2);
   asked a, b;
   hs_pause(s, 1, true);
@@ -135,8 +128,7 @@ static void the_end_of_the_hub_ends_it(void **state) {
   hs_free(s);
 }
 
-static void without_memory_nothing_is_asked(void **state) {
-  (void)state;
+static void without_memory_nothing_is_asked(void **) {
   for (long n = 1;; n++) {
     hs *s = hs_world(7, 3);
     asked a;

@@ -38,25 +38,20 @@ static void a_node_leaves(bool hot) {
   }
 }
 
-static void hot_children_move_to_one_that_joins(void **state) {
-  (void)state;
+static void hot_children_move_to_one_that_joins(void **) {
   a_node_joins(true);
 }
-static void cold_children_move_to_one_that_joins(void **state) {
-  (void)state;
+static void cold_children_move_to_one_that_joins(void **) {
   a_node_joins(false);
 }
-static void hot_children_leave_with_their_state(void **state) {
-  (void)state;
+static void hot_children_leave_with_their_state(void **) {
   a_node_leaves(true);
 }
-static void cold_children_leave_with_their_state(void **state) {
-  (void)state;
+static void cold_children_leave_with_their_state(void **) {
   a_node_leaves(false);
 }
 
-static void a_busy_node_loses_no_state(void **state) {
-  (void)state;
+static void a_busy_node_loses_no_state(void **) {
   for (int i = 0; i < 4; i++) {
     hs *s = ct_world(30, 3, i % 2);
     ct_all_send(s, 2, 0);
@@ -75,8 +70,7 @@ static void a_busy_node_loses_no_state(void **state) {
 }
 
 /* One after the other, which takes several times as long as a single one may take. */
-static void a_leaver_has_time_for_all_states(void **state) {
-  (void)state;
+static void a_leaver_has_time_for_all_states(void **) {
   for (uint64_t seed = 0; seed < 40; seed++) {
     ct.work = 50 + 5 * seed;
     hs *s = ct_world(seed, 2, seed % 2);
@@ -113,8 +107,7 @@ static void a_node_dies(int victim, bool hot) {
   }
 }
 
-static void either_place_may_die(void **state) {
-  (void)state;
+static void either_place_may_die(void **) {
   for (int hot = 0; hot < 2; hot++) {
     a_node_dies(1, hot);
     a_node_dies(3, hot);
@@ -127,8 +120,7 @@ static bool is_starting(hs *s, void *arg) {
 
 /* The old place has gone while the new one starts the child, which takes time. The new place goes
  * on, and nodes that come meanwhile do not start the child. */
-static void a_child_on_its_way_runs_once_when_its_old_place_dies(void **state) {
-  (void)state;
+static void a_child_on_its_way_runs_once_when_its_old_place_dies(void **) {
   hs *s = hs_new(1);
   hs_strategy(s, PH_MIGRATION, "cold_swap handover=true");
   hs_form(s, 2);
@@ -145,9 +137,8 @@ static void a_child_on_its_way_runs_once_when_its_old_place_dies(void **state) {
   hs_free(s);
 }
 
-static bool one_commits(hs *s, void *arg) {
+static bool one_commits(hs *s, void *) {
   const ph_list *moves = &s->n[1].hub->moves.all;
-  (void)arg;
   PH_EACH(const ph_move, m, moves, all)
     if (m->step == PH_AWAITS_TAKEN) return true;
   return false;
@@ -174,9 +165,8 @@ static void leave_beside(hs *s, ph_move_step step, uint64_t still_ms) {
 }
 
 /* It has yet to read the state, or COMMIT, or it runs children and has not said TAKEN. */
-static void a_new_place_that_stands_still_holds_up_no_leave(void **state) {
+static void a_new_place_that_stands_still_holds_up_no_leave(void **) {
   const ph_move_step steps[] = {PH_AWAITS_PREPARED, PH_AWAITS_TAKEN, PH_AWAITS_ACKS};
-  (void)state;
   for (uint64_t seed = 0; seed < 6 * SEEDS; seed++) {
     hs *s = ct_world(seed, 2 + (seed % 5 > 0), seed % 2);
     ct_all_send(s, 1, 0);
@@ -190,8 +180,7 @@ static void a_new_place_that_stands_still_holds_up_no_leave(void **state) {
 }
 
 /* Node 1 has sent COMMIT to the newcomer, and stalls before it reads TAKEN. */
-static void a_stalled_old_place_holds_up_no_leave(void **state) {
-  (void)state;
+static void a_stalled_old_place_holds_up_no_leave(void **) {
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     hs *s = ct_world(seed, 2, seed % 2);
     ct_all_send(s, 1, 0);
@@ -214,10 +203,9 @@ static void a_stalled_old_place_holds_up_no_leave(void **state) {
   }
 }
 
-static void children_without_a_state_leave_for_one_that_stands_still(void **state) {
+static void children_without_a_state_leave_for_one_that_stands_still(void **) {
   const ph_move_step steps[] = {PH_AWAITS_READY, PH_AWAITS_BARRIER, PH_AWAITS_TAKEN,
                                 PH_AWAITS_ACKS};
-  (void)state;
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     hs *s = hs_new(seed);
     hs_strategy(s, PH_MIGRATION, "hot_swap");
@@ -236,8 +224,7 @@ static bool one_waits_for_node_0(hs *s, void *arg) {
 }
 
 /* The leaver has the other instance of that child, which belongs on the same node now. */
-static void an_instance_from_one_that_stands_still_makes_room(void **state) {
-  (void)state;
+static void an_instance_from_one_that_stands_still_makes_room(void **) {
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     hs *s = ct_new(seed, true);
     hs_strategy(s, PH_REDUNDANCY, "replication replication_factor=2");
@@ -254,8 +241,7 @@ static void an_instance_from_one_that_stands_still_makes_room(void **state) {
 }
 
 /* Each node has an instance, so the state of an active one goes to one that stood by. */
-static void an_heir_that_stands_still_holds_up_no_leave(void **state) {
-  (void)state;
+static void an_heir_that_stands_still_holds_up_no_leave(void **) {
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     hs *s = ct_new(seed, seed % 2);
     hs_strategy(s, PH_REDUNDANCY, CT_EACH_NODE);
@@ -272,8 +258,7 @@ static void an_heir_that_stands_still_holds_up_no_leave(void **state) {
 }
 
 /* They are stopped and started on node 2, and their new place, node 3, hears that late. */
-static void children_that_are_started_anew_as_their_moves_commit_run_once(void **state) {
-  (void)state;
+static void children_that_are_started_anew_as_their_moves_commit_run_once(void **) {
   hs *s = hs_new(2);
   hs_op anew[2];
   hs_strategy(s, PH_DISTRIBUTION, "guided");
@@ -346,8 +331,7 @@ static void something_happens(hs *s) {
 }
 
 /* Whatever happens while children move, in the end each runs once, where it belongs. */
-static void random_moves(void **state) {
-  (void)state;
+static void random_moves(void **) {
   const char *one = getenv("SEED");
   uint64_t first = one ? strtoull(one, NULL, 0) : 1, last = one ? first : te_seeds(SEEDS);
   for (uint64_t seed = first; seed <= last; seed++) {
@@ -409,8 +393,7 @@ static void something_harmless(hs *s) {
 }
 
 /* What is on its way over a link that breaks may be lost, but nothing that a child has counted. */
-static void no_state_is_lost_without_need(void **state) {
-  (void)state;
+static void no_state_is_lost_without_need(void **) {
   static const char *const redundancy[] = {"singularity", CT_ACTIVE_PASSIVE, CT_EACH_NODE,
                                            CT_ONE_ACTIVE};
   const char *one = getenv("SEED");
@@ -438,8 +421,7 @@ static void no_state_is_lost_without_need(void **state) {
 
 /* A node's n-th allocation fails while children move: all of them move in the end, with their
  * state. */
-static void each_allocation_may_fail(void **state) {
-  (void)state;
+static void each_allocation_may_fail(void **) {
   for (int i = 0; i < 4; i++) {
     bool tripped = true;
     for (int n = 1; tripped && n < 3000; n += 1 + n / 20) {
@@ -469,8 +451,7 @@ static bool one_ends(hs *s, void *arg) {
 }
 
 /* The old instances take seconds to exit. Meanwhile the members go on without the new place. */
-static void an_instance_that_is_exiting_keeps_its_state_when_its_move_fails(void **state) {
-  (void)state;
+static void an_instance_that_is_exiting_keeps_its_state_when_its_move_fails(void **) {
   ct.work = 90;
   hs *s = ct_world(901, 1, false);
   ph_move *m = NULL;
@@ -494,8 +475,7 @@ static void an_instance_that_is_exiting_keeps_its_state_when_its_move_fails(void
 
 /* The new place was stopped in an earlier move, which was given up. It hears the state of that one
  * when it wakes, while the child ends at its old place in order to come there after all. */
-static void an_earlier_move_does_not_stop_a_later_one(void **state) {
-  (void)state;
+static void an_earlier_move_does_not_stop_a_later_one(void **) {
   hs *s = hs_new(900);
   ph_move *m = NULL;
   hs_strategy(s, PH_MIGRATION, "cold_swap handover=true");

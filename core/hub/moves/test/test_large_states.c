@@ -13,10 +13,9 @@ typedef struct logged {
   bool is_lost[CT_KIDS];
 } logged;
 
-static void note_line(void *ctx, hs_node *n, int level, const char *line) {
+static void note_line(void *ctx, hs_node *, int, const char *line) {
   logged *log = ctx;
   const char *child = strstr(line, "child c");
-  (void)n, (void)level;
   log->overflows += strstr(line, "exceeds max_queue") != NULL;
   if (child && strstr(line, " lose")) log->is_lost[atoi(child + strlen("child c"))] = true;
 }
@@ -60,8 +59,7 @@ static void expect_all_states(hs *s, const logged *log) {
   hs_free(s);
 }
 
-static void states_pass_a_slow_link_one_by_one(void **state) {
-  (void)state;
+static void states_pass_a_slow_link_one_by_one(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(4); seed++) {
     logged log;
     hs *s = large_world(seed, 2, LEAST_QUEUE, &log);
@@ -75,8 +73,7 @@ static void stall(hs *s) {
   hs_away(s, 0, 500 + te_below(&s->te, 3000));
 }
 
-static void states_wait_for_a_node_that_stalls(void **state) {
-  (void)state;
+static void states_wait_for_a_node_that_stalls(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(40); seed++) {
     logged log;
     hs *s = large_world(seed, 2 + seed / 2 % 2, LEAST_QUEUE, &log);
@@ -95,8 +92,7 @@ static void stall_or_break_link(hs *s) {
   te_below(&s->te, 2) ? stall(s) : break_link(s);
 }
 
-static void states_outlast_broken_links(void **state) {
-  (void)state;
+static void states_outlast_broken_links(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(100); seed++) {
     logged log;
     int nodes = 2 + seed / 2 % 2;
@@ -127,8 +123,7 @@ static int expect_losses_logged(hs *s, const logged *log, uint64_t seed) {
   return lost;
 }
 
-static void each_state_that_a_short_leave_loses_is_logged(void **state) {
-  (void)state;
+static void each_state_that_a_short_leave_loses_is_logged(void **) {
   int lost = 0;
   for (uint64_t seed = 1; seed <= te_seeds(100); seed++) {
     logged log;
@@ -141,8 +136,7 @@ static void each_state_that_a_short_leave_loses_is_logged(void **state) {
   assert_true(lost > 0);
 }
 
-static bool has_committed_early(hs *s, void *arg) {
-  (void)arg;
+static bool has_committed_early(hs *s, void *) {
   if (!s->n[LEAVER].hub) return false;
   PH_EACH(const ph_move, m, &s->n[LEAVER].hub->moves.all, all)
     if (m->committed_early) return true;
@@ -150,8 +144,7 @@ static bool has_committed_early(hs *s, void *arg) {
 }
 
 /* At its deadline the leaver has sent COMMIT behind a state that is still on its way. */
-static void a_state_that_is_lost_behind_its_commit_is_logged(void **state) {
-  (void)state;
+static void a_state_that_is_lost_behind_its_commit_is_logged(void **) {
   for (uint64_t seed = 0; seed < 2; seed++) {
     logged log;
     hs *s = large_world(seed, 2, USUAL_QUEUE, &log);
@@ -168,8 +161,7 @@ static void a_state_that_is_lost_behind_its_commit_is_logged(void **state) {
 }
 
 /* After a refusal, COMMIT follows the state at once. Both are lost, and the new place stalls. */
-static void a_state_is_left_only_with_a_stalled_node_that_has_it(void **state) {
-  (void)state;
+static void a_state_is_left_only_with_a_stalled_node_that_has_it(void **) {
   logged log;
   hs *s = large_world(0, 2, USUAL_QUEUE, &log);
   ct.refuses = true;
@@ -183,15 +175,13 @@ static void a_state_is_left_only_with_a_stalled_node_that_has_it(void **state) {
   expect_all_states(s, &log);
 }
 
-static bool has_arrivals(hs *s, void *arg) {
-  (void)arg;
+static bool has_arrivals(hs *s, void *) {
   return !ph_list_empty(&s->n[0].hub->moves.all);
 }
 
 /* The new instances of an earlier try still wait, as they do if their ABORT is lost. So their node
  * cannot take the states that the leaver leaves with it. */
-static void a_state_that_a_stalled_node_turns_down_is_logged(void **state) {
-  (void)state;
+static void a_state_that_a_stalled_node_turns_down_is_logged(void **) {
   logged log;
   hs *s = large_world(1, 2, USUAL_QUEUE, &log);
   ct.ballast = 0;

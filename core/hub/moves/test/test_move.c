@@ -38,8 +38,7 @@ static ph_run run(ph_sys *s, ph_proc *p) {
   return PH_RUN_WAIT;
 }
 
-static void ended(ph_sys *s, ph_proc *p, ph_bytes *reason) {
-  (void)reason;
+static void ended(ph_sys *s, ph_proc *p, ph_bytes *) {
   ph_free(s->env, p->data);
 }
 
@@ -54,10 +53,9 @@ static ph_pid reader_new(hs_node *n, int id) {
   return p->pid;
 }
 
-static void start(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spec *spec,
+static void start(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spec *,
                   uint64_t token) {
   hs_node *node = ctx;
-  (void)spec;
   ph_hub_started(hub, token, node->refuses ? 0 : reader_new(node, hs_id_of(id, n)), NULL);
 }
 
@@ -109,8 +107,7 @@ static void expect_all(hs *s, int senders, uint32_t n) {
   hs_free(s);
 }
 
-static void unread_messages_go_with_the_child(void **state) {
-  (void)state;
+static void unread_messages_go_with_the_child(void **) {
   for (uint64_t seed = 1; seed < 20; seed++) {
     hs *s = world(seed, 2);
     uint32_t seq = 0;
@@ -131,8 +128,7 @@ static void unread_messages_go_with_the_child(void **state) {
 }
 
 /* Newcomers, and leavers among them: what moves is often on its way again before it has arrived. */
-static void places_that_change_twice_keep_the_order(void **state) {
-  (void)state;
+static void places_that_change_twice_keep_the_order(void **) {
   for (uint64_t seed = 1; seed < 20; seed++) {
     hs *s = world(300 + seed, 3);
     uint32_t seq = 0;
@@ -167,8 +163,7 @@ static void kill(hs *s, int most) { /* on each node */
 }
 
 /* The messages are in its mailbox, or on their way to it. */
-static void nothing_is_lost_with_a_process_that_is_killed(void **state) {
-  (void)state;
+static void nothing_is_lost_with_a_process_that_is_killed(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = world(400 + seed, 3);
     uint32_t seq = 0;
@@ -186,8 +181,7 @@ static void nothing_is_lost_with_a_process_that_is_killed(void **state) {
 }
 
 /* Each active instance fails before it has read anything, up to five times. */
-static void a_standby_that_takes_over_keeps_the_order(void **state) {
-  (void)state;
+static void a_standby_that_takes_over_keeps_the_order(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(9); seed++) {
     hs *s = hs_new(1000 + seed);
     uint32_t seq = 0;
@@ -208,8 +202,7 @@ static void a_standby_that_takes_over_keeps_the_order(void **state) {
 }
 
 /* All instances work. Those of one node fail, and messages go to others. */
-static void each_instance_hears_messages_in_their_order(void **state) {
-  (void)state;
+static void each_instance_hears_messages_in_their_order(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(9); seed++) {
     hs *s = hs_new(1000 + seed);
     hs_strategy(s, PH_REDUNDANCY, "replication");
@@ -230,8 +223,7 @@ static void each_instance_hears_messages_in_their_order(void **state) {
   }
 }
 
-static void a_leaver_takes_nothing_with_it(void **state) {
-  (void)state;
+static void a_leaver_takes_nothing_with_it(void **) {
   for (uint64_t seed = 1; seed <= te_seeds(19); seed++) {
     hs *s = world(100 + seed, 3);
     uint32_t seq = 0;
@@ -249,8 +241,7 @@ static void a_leaver_takes_nothing_with_it(void **state) {
 }
 
 /* The node where they have crashed keeps what they have not read, until it gives them up. */
-static void a_child_that_starts_elsewhere_after_a_crash_keeps_the_order(void **state) {
-  (void)state;
+static void a_child_that_starts_elsewhere_after_a_crash_keeps_the_order(void **) {
   for (uint64_t seed = 0; seed < 4; seed++) {
     hs *s = world(800 + seed, 3);
     uint32_t seq = 0;
@@ -268,8 +259,7 @@ static void a_child_that_starts_elsewhere_after_a_crash_keeps_the_order(void **s
 
 /* One child fails too often, and all that run there start again. In every second world the strategy
  * would put them elsewhere if nobody had them. */
-static void children_that_start_again_with_others_lose_nothing(void **state) {
-  (void)state;
+static void children_that_start_again_with_others_lose_nothing(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = hs_new(900 + seed);
     uint32_t seq = 0;
@@ -291,8 +281,7 @@ static void children_that_start_again_with_others_lose_nothing(void **state) {
 }
 
 /* No other node may run these children. They go on once the node has a hub again. */
-static void messages_wait_while_the_only_place_is_away(void **state) {
-  (void)state;
+static void messages_wait_while_the_only_place_is_away(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = hs_new(700 + seed);
     uint32_t seq = 0;
@@ -317,8 +306,7 @@ static void messages_wait_while_the_only_place_is_away(void **state) {
 
 /* A newer list gives them another spec. In every second world some nodes lack its start function.
  */
-static void a_child_with_a_new_spec_reads_what_the_old_one_has_not(void **state) {
-  (void)state;
+static void a_child_with_a_new_spec_reads_what_the_old_one_has_not(void **) {
   char specs[KIDS + 1] = "";
   for (uint64_t seed = 0; seed < te_seeds(20); seed++) {
     hs *s = nodes_only(500 + seed, 3);
@@ -344,8 +332,7 @@ static void a_child_with_a_new_spec_reads_what_the_old_one_has_not(void **state)
 
 /* The old ones crash again and again, and wait when the newer list comes. Nodes 1 and 2 lack its
  * start function. */
-static void a_new_spec_for_children_that_wait_keeps_the_order(void **state) {
-  (void)state;
+static void a_new_spec_for_children_that_wait_keeps_the_order(void **) {
   char specs[KIDS + 1] = "";
   for (uint64_t seed = 0; seed < te_seeds(10); seed++) {
     hs *s = nodes_only(1000 + seed, 3);
@@ -376,9 +363,8 @@ static struct {
 } waiting[KIDS]; /* starts that have no answer yet */
 static size_t waiting_count;
 
-static void start_later(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spec *spec,
+static void start_later(void *, ph_hub *, const char *id, size_t n, const ph_spec *,
                         uint64_t token) {
-  (void)ctx, (void)hub, (void)spec;
   assert_true(waiting_count < KIDS);
   waiting[waiting_count].id = hs_id_of(id, n);
   waiting[waiting_count++].token = token;
@@ -394,8 +380,7 @@ static void answer_starts(hs_node *n, bool run) {
 
 /* The others hear that a child runs again before its hub has had a turn, as that greets somebody
  * just then. They send more to it, and it reads what has waited first. */
-static void what_waits_is_read_before_others_hear_of_the_start(void **state) {
-  (void)state;
+static void what_waits_is_read_before_others_hear_of_the_start(void **) {
   hs *s = world(450, 2);
   s->n[1].node.hub_host.start = start_later;
   kill_on(s, 1, KIDS);
@@ -414,8 +399,7 @@ static void what_waits_is_read_before_others_hear_of_the_start(void **state) {
 
 /* The old ones have crashed on node 2, and start again, one by one in every second world, as the
  * newer list comes. Only node 0 has its start function. */
-static void a_new_spec_for_children_that_start_keeps_the_order(void **state) {
-  (void)state;
+static void a_new_spec_for_children_that_start_keeps_the_order(void **) {
   char specs[KIDS + 1] = "";
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = hs_new(1100 + seed);
@@ -443,8 +427,7 @@ static void a_new_spec_for_children_that_start_keeps_the_order(void **state) {
 
 /* They have crashed there, and are about to run again. In every second world no other node may have
  * them. */
-static void children_that_start_again_on_a_leaver_keep_the_order(void **state) {
-  (void)state;
+static void children_that_start_again_on_a_leaver_keep_the_order(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = hs_new(1200 + seed);
     uint32_t seq = 0;
@@ -500,8 +483,7 @@ static void crash_unread(hs *s) {
 
 /* In every second world node 2 leaves, too. In the others the children belong to node 3, which has
  * come back. */
-static void what_a_leaver_sends_follows_what_a_crashed_child_has_not_read(void **state) {
-  (void)state;
+static void what_a_leaver_sends_follows_what_a_crashed_child_has_not_read(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = hs_new(1800 + seed);
     bool back = seed % 2;
@@ -525,14 +507,12 @@ static size_t held(const hs *s) {
   return n;
 }
 
-static bool run_twice(hs *s, void *arg) {
-  (void)arg;
+static bool run_twice(hs *s, void *) {
   return held(s) == 2 * KIDS;
 }
 
 /* Both sides of a cut run all children. After it one instance of each gives way. */
-static void holders_that_merge_keep_the_order(void **state) {
-  (void)state;
+static void holders_that_merge_keep_the_order(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = world(600 + seed, 3);
     uint32_t seq = 0;
@@ -551,15 +531,13 @@ static void holders_that_merge_keep_the_order(void **state) {
   }
 }
 
-static bool run_elsewhere(hs *s, void *arg) {
-  (void)arg;
+static bool run_elsewhere(hs *s, void *) {
   return s->n[0].hub->children.count + s->n[1].hub->children.count == KIDS;
 }
 
 /* A node computes, and is cut off for so long that the others take its children over. What it had
  * got for them before is older than what these hear now. */
-static void without_a_quorum_the_order_holds(void **state) {
-  (void)state;
+static void without_a_quorum_the_order_holds(void **) {
   for (uint64_t seed = 0; seed < te_seeds(10); seed++) {
     hs *s = hs_new(700 + seed);
     uint32_t seq = 0;
@@ -585,14 +563,12 @@ static void without_a_quorum_the_order_holds(void **state) {
   }
 }
 
-static bool disagrees(hs *s, void *arg) {
-  (void)arg;
+static bool disagrees(hs *s, void *) {
   return !s->n[0].hub->view.agreed;
 }
 
-static bool knows_other_holders(hs *s, void *arg) {
+static bool knows_other_holders(hs *s, void *) {
   ph_list *queue = &s->n[0].hub->children.queue;
-  (void)arg;
   if (ph_list_empty(queue)) return false;
   PH_EACH(const ph_child, c, queue, list)
     if (!c->row->facts->next) return false;
@@ -602,8 +578,7 @@ static bool knows_other_holders(hs *s, void *arg) {
 /* Children have crashed, and wait for their turn to start again, while messages are on their way to
  * them. The turn comes when their node has heard that another one runs them, too, and does not act
  * on it yet: what a third node says about a newcomer takes time to arrive. */
-static void a_holder_that_has_crashed_gives_way_in_order(void **state) {
-  (void)state;
+static void a_holder_that_has_crashed_gives_way_in_order(void **) {
   hs *s = world(1000, 3);
   ph_hub *h = s->n[0].hub;
   uint32_t seq = 0;
@@ -631,21 +606,18 @@ static void a_holder_that_has_crashed_gives_way_in_order(void **state) {
 }
 
 /* Node 0 has confirmed that it knows what node 2 knew, which leaves. */
-static bool may_leave(hs *s, void *arg) {
+static bool may_leave(hs *s, void *) {
   ph_hub *h = s->n[2].hub;
   const ph_member *m = ph__member(h, ph_sys_node_named(h->sys, s->n[0].name, 6));
-  (void)arg;
   return h->life.fence.flush && ph__knows(m, h->life.fence.flush);
 }
 
-static bool has_left(hs *s, void *arg) {
-  (void)arg;
+static bool has_left(hs *s, void *) {
   return s->n[2].stopped;
 }
 
 /* Active instances fail in a long callback, before their node hears that a sender has gone. */
-static void what_a_leaver_has_sent_waits_for_the_next_instance(void **state) {
-  (void)state;
+static void what_a_leaver_has_sent_waits_for_the_next_instance(void **) {
   for (uint64_t seed = 1; seed < 10; seed++) {
     hs *s = hs_new(1600 + seed);
     hs_strategy(s, PH_REDUNDANCY, "replication replication_model=active_passive");
@@ -674,9 +646,8 @@ static void what_a_leaver_has_sent_waits_for_the_next_instance(void **state) {
 
 /* A node sends until it has left, and active instances on another one fail all the time. Some links
  * are slower than others. */
-static void what_a_leaver_sends_keeps_its_order(void **state) {
+static void what_a_leaver_sends_keeps_its_order(void **) {
   static const uint64_t ms[][3] = {{1, 1, 1}, {1, 2, 1}, {1, 1, 2}, {10, 1, 10}};
-  (void)state;
   for (uint64_t seed = 0; seed < 12; seed++) {
     hs *s = hs_new(1700 + seed);
     const uint64_t *delay = ms[seed % 4];
@@ -705,14 +676,12 @@ static void what_a_leaver_sends_keeps_its_order(void **state) {
   }
 }
 
-static bool has_mail(hs *s, void *arg) {
-  (void)arg;
+static bool has_mail(hs *s, void *) {
   return ph_index_count(&s->n[2].hub->mail.pendings) > 0;
 }
 
 /* The second one leaves as it is about to start what the first one gave it, and has its mail. */
-static void leavers_in_a_row_take_nothing_with_them(void **state) {
-  (void)state;
+static void leavers_in_a_row_take_nothing_with_them(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = world(200 + seed, 4);
     all_send(s, 3, 0);
@@ -748,8 +717,7 @@ static void end_anew(hs *s, hs_op *o) {
 
 /* A node was away, and hears all at once that its children are stopped and started again. What was
  * sent to the old instances may be lost. */
-static void children_that_are_started_anew_hear_all_in_order(void **state) {
-  (void)state;
+static void children_that_are_started_anew_hear_all_in_order(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = world(1300 + seed, 3);
     uint32_t seq = 0;
@@ -772,8 +740,7 @@ static void children_that_are_started_anew_hear_all_in_order(void **state) {
 
 /* They have crashed on node 2, and cannot start again there. Then they are stopped, and started on
  * node 1. */
-static void what_waits_for_a_stopped_child_reaches_no_later_one(void **state) {
-  (void)state;
+static void what_waits_for_a_stopped_child_reaches_no_later_one(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = hs_new(1400 + seed);
     uint32_t seq = 0;
@@ -802,8 +769,7 @@ static void what_waits_for_a_stopped_child_reaches_no_later_one(void **state) {
 
 /* They have crashed on node 2, and start again there. What node 1 has sent them is still on its way
  * when they are stopped, and started on node 1. */
-static void what_comes_late_for_a_stopped_child_reaches_no_later_one(void **state) {
-  (void)state;
+static void what_comes_late_for_a_stopped_child_reaches_no_later_one(void **) {
   for (uint64_t seed = 0; seed < 10; seed++) {
     hs *s = hs_new(1500 + seed);
     uint32_t seq = 0;

@@ -10,12 +10,11 @@ typedef struct watch {
 
 /* The home then lacks a start that the arbiter has. The same happens when an observer that sees two
  * clusters brings news from one of them to a single member of the other. */
-static bool on_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+static bool on_frame(void *ctx, hs_node *n, uint64_t, const uint8_t *p, size_t len) {
   watch *w = ctx;
   ph_reader r;
   uint32_t fields;
   uint64_t type;
-  (void)peer;
   ph_reader_init(&r, p, len);
   if (n != &n->s->n[HOME] || ph_r_array(&r, &fields) || ph_r_uint(&r, &type)) return false;
   w->permits += type == PH_H_PERMIT;
@@ -34,8 +33,7 @@ static int child_away_from_its_arbiter(hs *s) {
   return 0;
 }
 
-static void an_arbiter_waits_before_it_permits_the_same_node_again(void **state) {
-  (void)state;
+static void an_arbiter_waits_before_it_permits_the_same_node_again(void **) {
   watch w = {0};
   hs_op op;
   hs *s = hs_new(1);

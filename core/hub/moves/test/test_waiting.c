@@ -23,9 +23,8 @@ static hs *stop_beside_stalled_node(uint64_t seed, const char *redundancy) {
   return s;
 }
 
-static void a_stop_waits_for_the_only_node_with_the_module(void **state) {
+static void a_stop_waits_for_the_only_node_with_the_module(void **) {
   const char *redundancies[] = {NULL, CT_ONE_ACTIVE, CT_ACTIVE_PASSIVE};
-  (void)state;
   for (uint64_t seed = 0; seed < 3 * SEEDS; seed++) {
     hs *s = stop_beside_stalled_node(seed, redundancies[seed % 3]);
     hs_ms(s, STALL_MS);
@@ -35,8 +34,7 @@ static void a_stop_waits_for_the_only_node_with_the_module(void **state) {
   }
 }
 
-static void a_stop_ends_when_that_node_dies(void **state) {
-  (void)state;
+static void a_stop_ends_when_that_node_dies(void **) {
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     hs *s = stop_beside_stalled_node(seed, NULL);
     hs_crash(s, STALLED);
@@ -46,8 +44,7 @@ static void a_stop_ends_when_that_node_dies(void **state) {
   }
 }
 
-static void children_without_a_state_do_not_wait_for_that_node(void **state) {
-  (void)state;
+static void children_without_a_state_do_not_wait_for_that_node(void **) {
   ct.stateless = true;
   hs *s = stop_beside_stalled_node(0, NULL);
   ct.stateless = false;
@@ -63,8 +60,7 @@ static int count_queued_states(const ph_hub *h) {
 
 /* After a failed cold swap, children queue at node 0 with their states. Node 1 starts them during a
  * partition. If they stayed in the queue after the heal, they would start beside those. */
-static void a_queued_state_goes_to_the_instance_that_runs_after_a_heal(void **state) {
-  (void)state;
+static void a_queued_state_goes_to_the_instance_that_runs_after_a_heal(void **) {
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     hs *s = ct_world(seed, 1, false);
     ph_hub *h = s->n[0].hub;

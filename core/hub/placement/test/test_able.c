@@ -26,8 +26,7 @@ static int count_on(const hs *s, int host, int ids) {
   return n;
 }
 
-static void first_starts_go_where_they_can(void **state) {
-  (void)state;
+static void first_starts_go_where_they_can(void **) {
   hs *s = world(4);
   s->n[1].lacks = s->n[2].lacks = HS_KIND('o');
   hs_start_all(s, 0, 0, 100, "ok");
@@ -41,8 +40,7 @@ static void first_starts_go_where_they_can(void **state) {
 
 /* For a while no child needs the start function. What the nodes lack must not be forgotten by some
  * of them alone: then two nodes would send the next child back and forth. */
-static void what_is_lacking_is_known_to_all_or_to_none(void **state) {
-  (void)state;
+static void what_is_lacking_is_known_to_all_or_to_none(void **) {
   hs *s = world(3);
   for (int i = 0; i < 3; i++) {
     hs_ms(s, 300); /* each looks at another time for what it can forget */
@@ -60,8 +58,7 @@ static void what_is_lacking_is_known_to_all_or_to_none(void **state) {
 }
 
 /* There was no memory for the timer by which it looks again. */
-static void what_is_lacking_is_looked_for_again(void **state) {
-  (void)state;
+static void what_is_lacking_is_looked_for_again(void **) {
   hs *s = world(2);
   ph_hub *h = s->n[1].hub;
   s->n[1].lacks = HS_KIND('o');
@@ -76,15 +73,13 @@ static void what_is_lacking_is_looked_for_again(void **state) {
   end(s);
 }
 
-static bool second_forgets(hs *s, void *arg) {
-  (void)arg;
+static bool second_forgets(hs *s, void *) {
   return ph_list_empty(&s->n[1].hub->self.able);
 }
 
 /* The second node has said that it forgets what it lacked, and its link breaks before that has
  * arrived. By the next start it has the function. */
-static void what_was_lacking_is_forgotten_with_the_link(void **state) {
-  (void)state;
+static void what_was_lacking_is_forgotten_with_the_link(void **) {
   hs *s = world_with(2, PH_DISTRIBUTION, "guided");
   s->n[1].lacks = HS_KIND('o');
   hs_start_all(s, 0, 0, 40, "ok");
@@ -103,8 +98,7 @@ static void what_was_lacking_is_forgotten_with_the_link(void **state) {
 }
 
 /* Else a holder would stop its child for a node that cannot start it. */
-static void without_memory_children_belong_where_they_can_run(void **state) {
-  (void)state;
+static void without_memory_children_belong_where_they_can_run(void **) {
   hs *s = world(4);
   s->n[1].lacks = s->n[2].lacks = HS_KIND('o');
   hs_start_all(s, 0, 0, 40, "ok");
@@ -120,8 +114,7 @@ static void without_memory_children_belong_where_they_can_run(void **state) {
   end(s);
 }
 
-static void a_start_that_no_node_can_run_is_answered(void **state) {
-  (void)state;
+static void a_start_that_no_node_can_run_is_answered(void **) {
   for (int nodes = 1; nodes <= 4; nodes++) {
     hs *s = world(nodes);
     hs_op o;
@@ -155,8 +148,7 @@ static void newcomer_lacks(const char *migration) {
   end(s);
 }
 
-static void running_children_stay_where_they_can_run(void **state) {
-  (void)state;
+static void running_children_stay_where_they_can_run(void **) {
   newcomer_lacks("cold_swap");
   newcomer_lacks("hot_swap");
   newcomer_lacks("hot_swap handover=true");
@@ -170,8 +162,7 @@ static bool has_two_of_each(hs *s, void *ids) {
   return hs_formed(s, NULL);
 }
 
-static void instances_run_where_they_can(void **state) {
-  (void)state;
+static void instances_run_where_they_can(void **) {
   int ids = 60;
   hs *s = world_with(4, PH_REDUNDANCY, "replication replication_factor=2");
   s->n[1].lacks = HS_KIND('o');
@@ -194,8 +185,7 @@ static void instances_run_where_they_can(void **state) {
 }
 
 /* Those of an earlier start end first, wherever they are. */
-static void instances_wait_for_those_of_an_earlier_start(void **state) {
-  (void)state;
+static void instances_wait_for_those_of_an_earlier_start(void **) {
   hs_op stop, again;
   hs *s = world_with(2, PH_REDUNDANCY, "replication replication_factor=2");
   s->n[1].lacks = HS_KIND('d');
@@ -218,8 +208,7 @@ static void instances_wait_for_those_of_an_earlier_start(void **state) {
 
 /* ---- Static children */
 
-static void a_static_child_runs_on_until_its_new_function_is_there(void **state) {
-  (void)state;
+static void a_static_child_runs_on_until_its_new_function_is_there(void **) {
   for (int nodes = 1; nodes <= 3; nodes++) {
     hs *s = world(nodes);
     for (int i = 0; i < nodes; i++) s->n[i].lacks = HS_KIND('l');
@@ -241,8 +230,7 @@ static void a_static_child_runs_on_until_its_new_function_is_there(void **state)
 
 /* ---- Nodes that go */
 
-static void a_lost_nodes_children_go_where_they_can(void **state) {
-  (void)state;
+static void a_lost_nodes_children_go_where_they_can(void **) {
   hs *s = world(4);
   hs_start_all(s, 0, 0, 200, "ok");
   s->n[1].lacks = HS_KIND('o'); /* what runs there goes on */
@@ -253,8 +241,7 @@ static void a_lost_nodes_children_go_where_they_can(void **state) {
   end(s);
 }
 
-static void children_wait_while_no_node_can_run_them(void **state) {
-  (void)state;
+static void children_wait_while_no_node_can_run_them(void **) {
   hs *s = world(3);
   s->n[1].lacks = s->n[2].lacks = HS_KIND('o');
   hs_start_all(s, 1, 0, 10, "ok");
@@ -277,19 +264,16 @@ static void children_wait_while_no_node_can_run_them(void **state) {
   end(s);
 }
 
-static void count_message(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)k, (void)m;
+static void count_message(void *ctx, hs_kid *, ph_msg *) {
   ++*(int *)ctx;
 }
 
-static bool has_left(hs *s, void *arg) {
-  (void)s;
+static bool has_left(hs *, void *arg) {
   return ((hs_node *)arg)->stopped;
 }
 
 /* It goes at once all the same, and the message waits on another node. */
-static void a_leaver_has_a_message_for_a_child_that_no_node_can_run(void **state) {
-  (void)state;
+static void a_leaver_has_a_message_for_a_child_that_no_node_can_run(void **) {
   int heard = 0;
   hs *s = world(3);
   s->hooks = (hs_hooks){.ctx = &heard, .message = count_message};
@@ -316,8 +300,7 @@ static void kill_all_on(hs *s, int host, int ids) {
     if (s->live[host][i]) hs_kill_child(s, i, "oops");
 }
 
-static void a_child_that_cannot_start_again_goes_elsewhere(void **state) {
-  (void)state;
+static void a_child_that_cannot_start_again_goes_elsewhere(void **) {
   hs *s = world(3);
   hs_start_all(s, 0, 0, 60, "ok");
   s->n[1].refuses = HS_KIND('o');
@@ -342,8 +325,7 @@ static void a_child_that_cannot_start_again_goes_elsewhere(void **state) {
 }
 
 /* Passing a child round does not make its starts more frequent. */
-static void a_child_that_starts_nowhere_waits_longer_and_longer(void **state) {
-  (void)state;
+static void a_child_that_starts_nowhere_waits_longer_and_longer(void **) {
   hs *s = world(3);
   hs_start_all(s, 0, 0, 1, "ok");
   for (int i = 0; i < 3; i++) s->n[i].refuses = HS_KIND('o');

@@ -5,8 +5,7 @@ enum { MANY = 17000, FEW = 500, ROUNDS = 12, AT_ODDS = 10 };
 
 static uint32_t asked; /* about how many children */
 
-static bool ask_first(void *self, ph_hub *h, ph_ask *asks, size_t n) {
-  (void)self;
+static bool ask_first(void *, ph_hub *h, ph_ask *asks, size_t n) {
   asked += (uint32_t)n;
   for (size_t i = 0; i < n; i++) {
     ph_ring_node *node = &h->placement.ring.nodes[asks[i].hash % h->placement.ring.node_count];
@@ -19,9 +18,8 @@ static const ph_distribution counted = {
     .is = {.name = "counted", .version = 1}, .place = ph__place_asked, .ask = ask_first};
 
 /* Of some children each node says that they belong to the next one. */
-static bool ask_next(void *self, ph_hub *h, ph_ask *asks, size_t n) {
+static bool ask_next(void *, ph_hub *h, ph_ask *asks, size_t n) {
   size_t own = 0, nodes = h->placement.ring.node_count;
-  (void)self;
   asked += (uint32_t)n;
   while (h->placement.ring.nodes[own].user != &h->self) own++;
   for (size_t i = 0; i < n; i++) {
@@ -52,8 +50,7 @@ static void start(hs *s, int n) {
   hs_start_all(s, 0, 0, n, "ok");
 }
 
-static void each_node_asks_about_each_child_once(void **state) {
-  (void)state;
+static void each_node_asks_about_each_child_once(void **) {
   for (int nodes = 1; nodes <= 2; nodes++) {
     hs *s = world(nodes);
     start(s, MANY);
@@ -63,8 +60,7 @@ static void each_node_asks_about_each_child_once(void **state) {
   }
 }
 
-static void answers_about_children_that_have_ended_are_dropped(void **state) {
-  (void)state;
+static void answers_about_children_that_have_ended_are_dropped(void **) {
   hs *s = world(1);
   for (int i = 0; i < ROUNDS; i++) {
     start(s, FEW);
@@ -81,8 +77,7 @@ static uint32_t starts(const hs *s, int n) {
   return all;
 }
 
-static void nodes_with_other_answers_start_a_child_and_seldom_move_it(void **state) {
-  (void)state;
+static void nodes_with_other_answers_start_a_child_and_seldom_move_it(void **) {
   hs *s = world_of(&at_odds, 3);
   start(s, FEW);
   assert_int_equal(starts(s, FEW), FEW);
@@ -96,8 +91,7 @@ static void nodes_with_other_answers_start_a_child_and_seldom_move_it(void **sta
 
 /* Children come from a node that lacks their start function. It may have it by the time they are
  * here. */
-static void nodes_ask_again_though_another_one_lacks_the_function(void **state) {
-  (void)state;
+static void nodes_ask_again_though_another_one_lacks_the_function(void **) {
   hs *s = hs_new(2);
   hs_mirror(s, true);
   hs_form(s, 3);
@@ -117,8 +111,7 @@ static void nodes_ask_again_though_another_one_lacks_the_function(void **state) 
 }
 
 /* The view has changed, to the same nodes, and there is no memory for their ring. */
-static void without_a_ring_nobody_is_asked_again(void **state) {
-  (void)state;
+static void without_a_ring_nobody_is_asked_again(void **) {
   hs *s = world_of(&at_odds, 3);
   start(s, FEW);
   hs_node *n = &s->n[0];

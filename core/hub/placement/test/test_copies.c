@@ -45,9 +45,8 @@ static void kid(void *ctx, hs_kid *k, const ph_bytes *ended) {
 }
 
 /* Each child has its instances where they belong, and the right number of them is active. */
-static bool is_right(hs *s, void *arg) {
+static bool is_right(hs *s, void *) {
   const world *w = (const world *)s;
-  (void)arg;
   if (!hs_formed(s, NULL)) return false;
   for (int id = 0; id < IDS; id++) {
     int home[MANY], active = 0;
@@ -118,8 +117,7 @@ static void end(world *w) {
   free(w);
 }
 
-static bool has_left(hs *s, void *arg) {
-  (void)s;
+static bool has_left(hs *, void *arg) {
   return ((hs_node *)arg)->stopped;
 }
 
@@ -141,13 +139,11 @@ static void come_and_go(bool one_active) {
   }
 }
 
-static void instances_follow_the_nodes(void **state) {
-  (void)state;
+static void instances_follow_the_nodes(void **) {
   come_and_go(false);
 }
 
-static void one_of_them_is_active(void **state) {
-  (void)state;
+static void one_of_them_is_active(void **) {
   come_and_go(true);
 }
 
@@ -165,8 +161,7 @@ static void end_instance(world *w, int node, int id) {
 }
 
 /* Nothing else happens that would make a hub look again. */
-static void an_active_one_fails(void **state) {
-  (void)state;
+static void an_active_one_fails(void **) {
   world *w = make(7, 3, 3, true);
   for (int round = 0; round < 3; round++)
     for (int id = 0; id < IDS; id += 7) {
@@ -181,8 +176,7 @@ static void an_active_one_fails(void **state) {
 }
 
 /* What an instance wants to know of the others is lost with a link. */
-static void links_break_meanwhile(void **state) {
-  (void)state;
+static void links_break_meanwhile(void **) {
   world *w = make(16, 3, 3, true);
   for (int id = 0; id < IDS; id++) {
     int active = 0;
@@ -196,8 +190,7 @@ static void links_break_meanwhile(void **state) {
   end(w);
 }
 
-static void a_node_with_active_ones_dies(void **state) {
-  (void)state;
+static void a_node_with_active_ones_dies(void **) {
   for (uint64_t seed = 11; seed < 16; seed += te_stride()) {
     world *w = make(seed, 4, 2, true);
     for (int node = 3; node > 1; node--) {
@@ -209,8 +202,7 @@ static void a_node_with_active_ones_dies(void **state) {
   }
 }
 
-static void halves_meet_again(void **state) {
-  (void)state;
+static void halves_meet_again(void **) {
   for (int one_active = 0; one_active < 2; one_active++) {
     world *w = make(8, 5, 3, one_active);
     for (int a = 0; a < 2; a++)
@@ -224,15 +216,12 @@ static void halves_meet_again(void **state) {
   }
 }
 
-static void refuse(void *ctx, ph_hub *h, const char *id, size_t n, const ph_spec *spec,
-                   uint64_t token) {
-  (void)ctx, (void)id, (void)n, (void)spec;
+static void refuse(void *, ph_hub *h, const char *, size_t, const ph_spec *, uint64_t token) {
   ph_hub_started(h, token, 0, NULL);
 }
 
 /* Instances on node 1 fail and cannot start again; so nothing there can take over from a leaver. */
-static void a_leaver_waits_for_no_start(void **state) {
-  (void)state;
+static void a_leaver_waits_for_no_start(void **) {
   world *w = make(10, 3, 2, false);
   hs_node *n = &w->s.n[1];
   n->node.hub_host.start = refuse;
@@ -253,8 +242,7 @@ static void a_leaver_waits_for_no_start(void **state) {
 }
 
 /* None of the nodes that run a child can start it again. */
-static void instances_that_cannot_start_again_begin_elsewhere(void **state) {
-  (void)state;
+static void instances_that_cannot_start_again_begin_elsewhere(void **) {
   world *w = make(19, 4, 2, true);
   int home[2];
   assert_int_equal(hs_homes(&w->s, "c0", 2, 0, 2, home), 2);
@@ -267,8 +255,7 @@ static void instances_that_cannot_start_again_begin_elsewhere(void **state) {
 }
 
 /* What has failed there takes no other node's place. */
-static void a_node_leaves_where_a_first_start_has_failed(void **state) {
-  (void)state;
+static void a_node_leaves_where_a_first_start_has_failed(void **) {
   world *w = make(18, 4, 3, false);
   hs_op o;
   w->s.n[0].node.hub_host.start = refuse;
@@ -309,14 +296,12 @@ static void start_as_nodes_join(int copies, const char *fn) {
   end(w);
 }
 
-static void a_start_that_fails_as_a_node_joins_is_answered(void **state) {
-  (void)state;
+static void a_start_that_fails_as_a_node_joins_is_answered(void **) {
   start_as_nodes_join(2, "fail");
   start_as_nodes_join(3, "maybe"); /* in part */
 }
 
-static void a_start_tells_each_failure(void **state) {
-  (void)state;
+static void a_start_tells_each_failure(void **) {
   world *w = make(9, 3, 3, false);
   hs_op o;
   assert_int_equal(hs_start(&w->s, 0, &o, IDS, 30, "maybe", "permanent"), 0);
@@ -340,8 +325,7 @@ static void a_start_tells_each_failure(void **state) {
   end(w);
 }
 
-static void a_start_in_part_is_rolled_back(void **state) {
-  (void)state;
+static void a_start_in_part_is_rolled_back(void **) {
   world *w = make(17, 3, 3, false);
   hs_op o;
   w->s.n[1].node.hub_host.start = refuse;
@@ -358,8 +342,7 @@ static void a_start_in_part_is_rolled_back(void **state) {
 
 /* The node that asked hears of the instances before it hears from the arbiter that there is such a
  * start. */
-static void a_start_that_is_stopped_at_once_has_ended(void **state) {
-  (void)state;
+static void a_start_that_is_stopped_at_once_has_ended(void **) {
   hs *s = hs_new(20);
   hs_strategy(s, PH_REDUNDANCY, "replication replication_factor=2");
   hs_strategy(s, PH_DISTRIBUTION, "guided");
@@ -381,10 +364,9 @@ static void a_start_that_is_stopped_at_once_has_ended(void **state) {
   hs_free(s);
 }
 
-static bool all_are_read(hs *s, void *arg) {
+static bool all_are_read(hs *s, void *) {
   char text[16];
   ph_pid pid;
-  (void)arg;
   for (int id = 0; id < IDS; id++) {
     int len = snprintf(text, sizeof text, "c%d", id);
     if (ph_hub_where(s->n[0].hub, text, (size_t)len, &pid)) return false;
@@ -393,8 +375,7 @@ static bool all_are_read(hs *s, void *arg) {
 }
 
 /* Those of a leaver take 5 s to end. The next active ones have their state long before. */
-static void messages_do_not_wait_for_the_end_of_the_last_instance(void **state) {
-  (void)state;
+static void messages_do_not_wait_for_the_end_of_the_last_instance(void **) {
   hs *s = hs_new(60);
   hs_strategy(s, PH_REDUNDANCY, "replication replication_model=active_passive");
   hs_strategy(s, PH_MIGRATION, "hot_swap handover=true");

@@ -5,9 +5,8 @@ enum { KIDS = 40, HEARD = 7 };
 
 static const ph_hub *failing; /* its strategy has no answers */
 
-static bool ask(void *self, ph_hub *h, ph_ask *asks, size_t n) {
+static bool ask(void *, ph_hub *h, ph_ask *asks, size_t n) {
   ph_member *at[HS_NODES];
-  (void)self;
   if (h == failing) return false;
   for (size_t i = 0; i < n; i++) {
     size_t found = ph_ring_firsts(&h->placement.ring, ~asks[i].hash, HS_NODES, (void **)at);
@@ -46,16 +45,14 @@ static void leave_without_answers(const char *migration) {
   hs_free(s);
 }
 
-static void a_leaver_whose_strategy_fails_passes_its_states_on(void **state) {
-  (void)state;
+static void a_leaver_whose_strategy_fails_passes_its_states_on(void **) {
   leave_without_answers("cold_swap handover=true");
   leave_without_answers("hot_swap handover=true");
 }
 
 static const char *only_node; /* the one on which `pinning` allows children */
 
-static bool ask_pinning(void *self, ph_hub *h, ph_ask *asks, size_t n) {
-  (void)self;
+static bool ask_pinning(void *, ph_hub *h, ph_ask *asks, size_t n) {
   for (size_t i = 0; i < n; i++)
     if (!ph_ask_node(h, &asks[i], only_node, strlen(only_node))) ph_ask_refuse(h, &asks[i], "none");
   return true;
@@ -64,8 +61,7 @@ static bool ask_pinning(void *self, ph_hub *h, ph_ask *asks, size_t n) {
 static const ph_distribution pinning = {
     .is = {.name = "pinning", .version = 1}, .place = ph__place_asked, .ask = ask_pinning};
 
-static void count_losses(void *ctx, hs_node *n, int level, const char *line) {
-  (void)n, (void)level;
+static void count_losses(void *ctx, hs_node *, int, const char *line) {
   *(int *)ctx += strstr(line, "loses its state: no other node can have it") != NULL;
 }
 
@@ -91,15 +87,12 @@ static void leave_as_last_of_group(const char *migration) {
   hs_free(s);
 }
 
-static void a_leaver_starts_no_child_where_its_strategy_allows_none(void **state) {
-  (void)state;
+static void a_leaver_starts_no_child_where_its_strategy_allows_none(void **) {
   leave_as_last_of_group("cold_swap handover=true");
   leave_as_last_of_group("hot_swap handover=true");
 }
 
-static void on_drained(ph_drain *d) {
-  (void)d;
-}
+static void on_drained(ph_drain *) {}
 
 /* Returns the number of children that the node keeps. The drain must not wait for its timeout. */
 static size_t drain(hs *s, int node) {
@@ -119,8 +112,7 @@ static hs *guided_world(const char *redundancy) {
   return s;
 }
 
-static void a_guided_child_starts_on_its_drained_node(void **state) {
-  (void)state;
+static void a_guided_child_starts_on_its_drained_node(void **) {
   hs *s = guided_world(NULL);
   hs_guide(s, (int[]){1}, 1);
   hs_start_all(s, 0, 0, 1, "ok");
@@ -131,8 +123,7 @@ static void a_guided_child_starts_on_its_drained_node(void **state) {
   hs_free(s);
 }
 
-static void the_last_guided_replica_stays_on_its_drained_node(void **state) {
-  (void)state;
+static void the_last_guided_replica_stays_on_its_drained_node(void **) {
   hs *s = guided_world("replication replication_factor=2");
   hs_guide(s, (int[]){1, 2}, 2);
   hs_start_all(s, 0, 0, 1, "ok");

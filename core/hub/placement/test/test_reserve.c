@@ -37,8 +37,7 @@ static bool runs_in_right_place(const history *w, int id) {
   return false;
 }
 
-static bool are_all_placed(hs *s, void *w) {
-  (void)s;
+static bool are_all_placed(hs *, void *w) {
   for (int id = 0; id < KIDS; id++)
     if (!runs_in_right_place(w, id)) return false;
   return true;
@@ -58,8 +57,7 @@ static void on_drained(ph_drain *d) {
   PH_CONTAINER(d, history, drain)->has_drain_ended = true;
 }
 
-static bool has_drain_ended(hs *s, void *w) {
-  (void)s;
+static bool has_drain_ended(hs *, void *w) {
   return ((history *)w)->has_drain_ended;
 }
 
@@ -146,8 +144,7 @@ static void play(uint64_t seed, const char *migration, const char *distribution)
   hs_free(w.s);
 }
 
-static void children_run_on_drained_nodes_only_if_they_must(void **state) {
-  (void)state;
+static void children_run_on_drained_nodes_only_if_they_must(void **) {
   static const char *const migrations[] = {"cold_swap", "cold_swap handover=true", "hot_swap",
                                            "hot_swap handover=true"};
   for (uint64_t seed = 1; seed <= SEEDS; seed++)
@@ -187,8 +184,7 @@ static void start_drain(hs *s, int node, history *w) {
 }
 
 /* The hash order of some children has FIRST_DRAINED before KEEPER. */
-static void a_child_in_backoff_does_not_move_between_drained_nodes(void **state) {
-  (void)state;
+static void a_child_in_backoff_does_not_move_between_drained_nodes(void **) {
   history first, second;
   hs *s = hs_world(1, 3);
   s->n[UNDRAINED].lacks = HS_KIND('o');

@@ -6,8 +6,7 @@ enum { SEEDS = 4, MESSAGES = 5, REST_MS = 10000, NO_CRASH = -1 };
 /* ---- Strategies */
 
 /* The last nodes by name, so that one which joins is preferred. */
-static bool ask_last(void *self, ph_hub *h, ph_ask *asks, size_t n) {
-  (void)self;
+static bool ask_last(void *, ph_hub *h, ph_ask *asks, size_t n) {
   for (size_t i = 0; i < n; i++)
     for (size_t k = h->placement.ring.node_count; k > 0; k--) {
       const char *name = h->placement.ring.nodes[k - 1].name;
@@ -23,24 +22,19 @@ static const ph_distribution sticky = {.is = {.name = "sticky", .version = 1},
 
 static size_t active; /* the index of the active instance, among those that run */
 
-static size_t two(void *self) {
-  (void)self;
+static size_t two(void *) {
   return 2;
 }
 
-static bool one_active(void *self) {
-  (void)self;
+static bool one_active(void *) {
   return true;
 }
 
-static bool signals(void *self, bool is_active) {
-  (void)self, (void)is_active;
+static bool signals(void *, bool) {
   return false;
 }
 
-static size_t master(void *self, ph_hub *h, const ph_row *r, size_t n,
-                     const ph_nodeent *const *at) {
-  (void)self, (void)h, (void)r, (void)n, (void)at;
+static size_t master(void *, ph_hub *, const ph_row *, size_t, const ph_nodeent *const *) {
   return active;
 }
 
@@ -78,10 +72,9 @@ static void select_the_standby(hs *s, int instances) {
 }
 
 /* As if the first node had missed a `restart_child`. */
-static void outdate_the_spec(hs *s, int instances) {
+static void outdate_the_spec(hs *s, int) {
   ph_hub *h = s->n[0].hub;
   ph_spec *spec = hs_spec(s, h, "other", "permanent");
-  (void)instances;
   for (int id = 0; id < CT_KIDS; id++) {
     ph_row *r = hs_row(s, 0, id);
     assert_int_equal(ph__change_spec(h, r, spec), 0);
@@ -131,25 +124,21 @@ static void expect_replaced_in_place(int instances, void (*replace)(hs *, int), 
 
 /* ---- Tests */
 
-static void a_replica_that_hands_over_its_role_stays(void **state) {
-  (void)state;
+static void a_replica_that_hands_over_its_role_stays(void **) {
   expect_replaced_in_place(2, select_the_standby, NO_CRASH);
 }
 
-static void a_replica_that_crashes_as_it_hands_over_its_role_stays(void **state) {
-  (void)state;
+static void a_replica_that_crashes_as_it_hands_over_its_role_stays(void **) {
   expect_replaced_in_place(2, select_the_standby, PH_AWAITS_BARRIER);
   expect_replaced_in_place(2, select_the_standby, PH_AWAITS_CAPTURE);
   expect_replaced_in_place(2, select_the_standby, PH_AWAITS_PREPARED);
 }
 
-static void an_active_replica_with_an_outdated_spec_stays(void **state) {
-  (void)state;
+static void an_active_replica_with_an_outdated_spec_stays(void **) {
   expect_replaced_in_place(2, outdate_the_spec, NO_CRASH);
 }
 
-static void a_child_with_an_outdated_spec_stays(void **state) {
-  (void)state;
+static void a_child_with_an_outdated_spec_stays(void **) {
   expect_replaced_in_place(1, outdate_the_spec, NO_CRASH);
   expect_replaced_in_place(1, outdate_the_spec, PH_AWAITS_CAPTURE);
 }

@@ -5,8 +5,7 @@
 
 /* ---- dynamic_quorum */
 
-static void the_larger_side_runs_all(void **state) {
-  (void)state;
+static void the_larger_side_runs_all(void **) {
   hs *s = sides_begin(1, 5, "dynamic_quorum quorum_size=51");
   for (unsigned side = 1; side < 1 << 5; side += 5) {
     unsigned larger = __builtin_popcount(side) > 2 ? side : ~side & 31;
@@ -25,8 +24,7 @@ static void the_larger_side_runs_all(void **state) {
   hs_free(s);
 }
 
-static void an_isolated_node_does_not_deny_a_child_that_it_has_not_heard_of(void **state) {
-  (void)state;
+static void an_isolated_node_does_not_deny_a_child_that_it_has_not_heard_of(void **) {
   hs *s = sides_begin(3, 3, "dynamic_quorum quorum_size=51");
   sides_cut(s, 1, true);
   hs_ms(s, SIDES_SEEN_MS);
@@ -39,8 +37,7 @@ static void an_isolated_node_does_not_deny_a_child_that_it_has_not_heard_of(void
   hs_free(s);
 }
 
-static void those_cut_off_wait_however_long(void **state) {
-  (void)state;
+static void those_cut_off_wait_however_long(void **) {
   hs *s = sides_begin(2, 4, "dynamic_quorum quorum_size=51 threshold_time=1");
   sides_cut(s, 3, true);
   hs_ms(s, 600000);
@@ -63,14 +60,12 @@ static void those_cut_off_wait_however_long(void **state) {
   hs_free(s);
 }
 
-static bool first_has_company(hs *s, void *arg) {
-  (void)arg;
+static bool first_has_company(hs *s, void *) {
   return s->n[0].hub->members.others == 1;
 }
 
 /* A newcomer is told of the lost nodes, and its link breaks before that has arrived. */
-static void lost_nodes_that_are_lost_with_a_link_are_told_again(void **state) {
-  (void)state;
+static void lost_nodes_that_are_lost_with_a_link_are_told_again(void **) {
   hs *s = sides_begin(32, 4, "dynamic_quorum quorum_size=51 threshold_time=1000");
   sides_cut(s, 1, true);
   hs_ms(s, SIDES_SEEN_MS);
@@ -85,8 +80,7 @@ static void lost_nodes_that_are_lost_with_a_link_are_told_again(void **state) {
   hs_free(s);
 }
 
-static void nodes_may_go_one_after_the_other(void **state) {
-  (void)state;
+static void nodes_may_go_one_after_the_other(void **) {
   hs *s = sides_begin(3, 5, "dynamic_quorum quorum_size=60 threshold_time=20");
   for (int i = 0; i < 3; i++) { /* of 5, 4, 3 */
     if (i % 2)
@@ -107,8 +101,7 @@ static void nodes_may_go_one_after_the_other(void **state) {
 }
 
 /* What was under way is refused, and does not run later. */
-static void a_start_ends_with_the_quorum(void **state) {
-  (void)state;
+static void a_start_ends_with_the_quorum(void **) {
   hs *s = sides_begin(4, 3, "dynamic_quorum quorum_size=51");
   hs_op start, stop;
   assert_true(hs_until(s, hs_quiet, NULL, 60000)); /* so that node 0 knows the children */
@@ -132,8 +125,7 @@ static void a_start_ends_with_the_quorum(void **state) {
   hs_free(s);
 }
 
-static void a_short_loss_loses_no_child(void **state) {
-  (void)state;
+static void a_short_loss_loses_no_child(void **) {
   hs *s = sides_begin(5, 3, "dynamic_quorum quorum_size=80");
   for (int ms = 5000; ms < 13000; ms += 500) {
     sides_cut(s, 1u << ms / 500 % 3, true);
@@ -144,8 +136,7 @@ static void a_short_loss_loses_no_child(void **state) {
   hs_free(s);
 }
 
-static void all_leave_while_partitioned(void **state) {
-  (void)state;
+static void all_leave_while_partitioned(void **) {
   hs *s = sides_begin(6, 3, "dynamic_quorum quorum_size=80");
   hs_crash(s, 0);
   hs_ms(s, SIDES_SEEN_MS);
@@ -170,8 +161,7 @@ static hs *begin_static(uint64_t seed, int nodes, const char *strategy) {
   return s;
 }
 
-static void no_child_runs_on_both_sides(void **state) {
-  (void)state;
+static void no_child_runs_on_both_sides(void **) {
   for (uint64_t seed = 10; seed < 20; seed++) {
     hs *s = begin_static(seed, 5, "static_quorum quorum_size=3 startup_confirm=true");
     for (unsigned side = 1 + (unsigned)seed % 5; side < 31; side += 7) {
@@ -197,8 +187,7 @@ static void no_child_runs_on_both_sides(void **state) {
 }
 
 /* To the others it has ended at once, while it goes on and has noticed nothing. */
-static void one_that_seems_dead_is_waited_for(void **state) {
-  (void)state;
+static void one_that_seems_dead_is_waited_for(void **) {
   for (int i = 0; i < 3; i++) {
     hs *s = begin_static(20 + (uint64_t)i, 3, "static_quorum quorum_size=2");
     unsigned others = 7u & ~(1u << i);
@@ -237,8 +226,7 @@ static void cast(hs *s, int node, int id) {
 }
 
 /* Its children have messages when it wakes: `is_latest` looks at who handles them. */
-static void one_that_was_stopped_runs_nothing(void **state) {
-  (void)state;
+static void one_that_was_stopped_runs_nothing(void **) {
   for (uint64_t ms = 1000; ms < 30000; ms += 1500) {
     hs *s = begin_static(ms, 3, "static_quorum quorum_size=2");
     int i = (int)(ms / 1500 % 3);
@@ -253,8 +241,7 @@ static void one_that_was_stopped_runs_nothing(void **state) {
 }
 
 /* Those that are being stopped end at once, for other nodes may run them. */
-static void the_time_to_end_is_over_with_the_quorum(void **state) {
-  (void)state;
+static void the_time_to_end_is_over_with_the_quorum(void **) {
   hs *s = hs_new(7);
   hs_op o;
   s->hb_timeout = 2000; /* deaf ones have 5 s */
@@ -291,8 +278,7 @@ static void in_order(void *ctx, hs_kid *k, ph_msg *m) {
 
 /* A child has ended, and waits to be restarted, with messages that it has not read. Then its node
  * loses the quorum, and another node runs the child. */
-static void messages_keep_their_order_without_a_quorum(void **state) {
-  (void)state;
+static void messages_keep_their_order_without_a_quorum(void **) {
   hs *s = begin_static(8, 3, "static_quorum quorum_size=3");
   heard x = {0};
   int first = 0;
@@ -314,8 +300,7 @@ static void messages_keep_their_order_without_a_quorum(void **state) {
 }
 
 /* Heartbeats go on without the upper machine, and so do leases. */
-static void a_busy_node_costs_no_quorum(void **state) {
-  (void)state;
+static void a_busy_node_costs_no_quorum(void **) {
   hs *s = begin_static(5, 2, "static_quorum quorum_size=2");
   uint64_t kids = s->kids;
   for (int i = 0; i < 4; i++) {
@@ -367,8 +352,7 @@ static void trouble(hs *s, int node, int what, uint64_t ms) {
   sides_rest(s, 7);
 }
 
-static void programs_end_before_others_begin(void **state) {
-  (void)state;
+static void programs_end_before_others_begin(void **) {
   static const char *const strategies[] = {"static_quorum quorum_size=2 startup_confirm=true",
                                            "majority_quorum initial_cluster_size=3"};
   for (uint64_t ms = 1000; ms < 100000; ms += 4500) {
@@ -386,8 +370,7 @@ static void programs_end_before_others_begin(void **state) {
 }
 
 /* Its Lua is busy meanwhile: others have its children when it has time for their messages. */
-static void a_busy_node_that_seemed_dead_runs_nothing(void **state) {
-  (void)state;
+static void a_busy_node_that_seemed_dead_runs_nothing(void **) {
   for (int i = 0; i < 6; i++) {
     hs *s = begin_static(90 + (uint64_t)i, 3, "static_quorum quorum_size=2");
     int node = i % 3;
@@ -409,8 +392,7 @@ static void a_busy_node_that_seemed_dead_runs_nothing(void **state) {
 }
 
 /* One that is not busy goes on, for the others hear at once that it is there. */
-static void a_node_that_seemed_dead_keeps_its_children(void **state) {
-  (void)state;
+static void a_node_that_seemed_dead_keeps_its_children(void **) {
   for (int i = 0; i < 3; i++) {
     hs *s = begin_static(100 + (uint64_t)i, 3, "static_quorum quorum_size=2");
     uint64_t kids = s->kids;
@@ -423,8 +405,7 @@ static void a_node_that_seemed_dead_keeps_its_children(void **state) {
 }
 
 /* It comes back with its leases, but not into the view, for one of the others is busy. */
-static void one_that_seems_dead_twice_is_waited_for(void **state) {
-  (void)state;
+static void one_that_seems_dead_twice_is_waited_for(void **) {
   for (uint64_t ms = 4000; ms < 6000; ms += 500) {
     hs *s = hs_new(1);
     hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=4 startup_confirm=true");
@@ -447,8 +428,7 @@ static bool has_been_greeted(hs *s, void *arg) {
 }
 
 /* It is restarted every few seconds, and is never in the view. */
-static void one_that_always_crashes_as_it_joins_stops_no_starts(void **state) {
-  (void)state;
+static void one_that_always_crashes_as_it_joins_stops_no_starts(void **) {
   hs *s = begin_static(110, 3, "static_quorum quorum_size=2");
   int new = hs_add_bare(s), id = SIDES_CHILDREN;
   hs_crash(s, new);
@@ -467,8 +447,7 @@ static void one_that_always_crashes_as_it_joins_stops_no_starts(void **state) {
 
 /* Each node leaves as soon as the one before it is back. Its children go on until others may start
  * them. */
-static void a_rolling_restart_costs_no_quorum(void **state) {
-  (void)state;
+static void a_rolling_restart_costs_no_quorum(void **) {
   static const char *const strategies[] = {"static_quorum quorum_size=2 startup_confirm=true",
                                            "majority_quorum initial_cluster_size=3"};
   for (int k = 0; k < 2; k++) {
@@ -489,15 +468,13 @@ static void a_rolling_restart_costs_no_quorum(void **state) {
   }
 }
 
-static void count_killed(void *ctx, hs_kid *k, const ph_bytes *ended) {
-  (void)k;
+static void count_killed(void *ctx, hs_kid *, const ph_bytes *ended) {
   *(int *)ctx += ended && memmem(ended->data, ended->len, "kill", 4);
 }
 
 /* A node has just crashed, so nobody may start its children before the time for the leave is over.
  */
-static void a_leaver_without_time_kills_no_children(void **state) {
-  (void)state;
+static void a_leaver_without_time_kills_no_children(void **) {
   int killed = 0;
   hs *s = hs_new(77);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "majority_quorum");
@@ -521,9 +498,8 @@ static bool many_move(hs *s, void *children) {
 
 /* They are about to go to a new node when another one crashes. Nobody may start them elsewhere as
  * long as that one may have leases. */
-static void children_stop_only_once_others_may_start_them(void **state) {
+static void children_stop_only_once_others_may_start_them(void **) {
   int many = (int)te_size(3000, 15000);
-  (void)state;
   hs *s = hs_new(9);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
   while (s->count < 3) hs_add(s);
@@ -544,8 +520,7 @@ static void children_stop_only_once_others_may_start_them(void **state) {
 }
 
 /* The new node has children of the old one as soon as that one leaves. */
-static void a_node_that_replaces_another_keeps_its_quorum(void **state) {
-  (void)state;
+static void a_node_that_replaces_another_keeps_its_quorum(void **) {
   hs *s = begin_static(8, 3, "static_quorum quorum_size=2");
   for (int i = 0; i < 3; i++) {
     int new = hs_add_alone(s);
@@ -578,8 +553,7 @@ static void lose(hs *s, int lost, bool leaves) {
   assert_int_equal(s->kids, kids + (uint64_t)ends);
 }
 
-static void a_loss_right_after_a_join_stops_nothing(void **state) {
-  (void)state;
+static void a_loss_right_after_a_join_stops_nothing(void **) {
   for (uint64_t ms = 0; ms <= 2000; ms += 100) {
     bool leaves = ms / 100 % 2;
     hs *s = sides_begin(100 + ms, 5, "static_quorum quorum_size=3");
@@ -604,8 +578,7 @@ static void a_loss_right_after_a_join_stops_nothing(void **state) {
   }
 }
 
-static void without_startup_confirm_one_node_begins(void **state) {
-  (void)state;
+static void without_startup_confirm_one_node_begins(void **) {
   hs *s = begin_static(6, 1, "static_quorum quorum_size=2");
   sides_expect(s, 1);
   hs_join(s, hs_add_alone(s), 0);
@@ -630,8 +603,7 @@ static void without_startup_confirm_one_node_begins(void **state) {
 /* ---- From one strategy to another */
 
 /* Only the last node with the old strategies gives its children away. */
-static void a_rolling_restart_brings_a_quorum(void **state) {
-  (void)state;
+static void a_rolling_restart_brings_a_quorum(void **) {
   static const char *const strategies[] = {"majority_quorum", "static_quorum quorum_size=2",
                                            "dynamic_quorum quorum_size=51"};
   for (uint64_t seed = 0; seed < 12; seed++) {
@@ -675,8 +647,7 @@ static void changes_to(const char *strategy, uint64_t ms) {
   hs_free(s);
 }
 
-static void a_change_to_a_quorum_stops_nothing(void **state) {
-  (void)state;
+static void a_change_to_a_quorum_stops_nothing(void **) {
   changes_to("majority_quorum", 20000);
   changes_to("static_quorum quorum_size=2 startup_confirm=true", 0);
 }
@@ -703,15 +674,13 @@ static void leaves_last(const char *next) {
   hs_free(s);
 }
 
-static void one_that_lacks_a_strategy_leaves_a_quorum_behind(void **state) {
-  (void)state;
+static void one_that_lacks_a_strategy_leaves_a_quorum_behind(void **) {
   leaves_last("majority_quorum forget_leavers=true");
   leaves_last("divergence");
 }
 
 /* One that was cut off has no quorum. Another one joins it there that would have begun alone. */
-static void the_options_of_the_cluster_begin_nothing_alone(void **state) {
-  (void)state;
+static void the_options_of_the_cluster_begin_nothing_alone(void **) {
   hs *s = begin_static(37, 5, "static_quorum quorum_size=3 startup_confirm=true");
   hs_ms(s, 10000);
   sides_cut(s, 3, true);
@@ -727,13 +696,12 @@ static void the_options_of_the_cluster_begin_nothing_alone(void **state) {
 }
 
 /* The options of the node that has run longest apply. Without it the others go by theirs. */
-static void other_options_forget_no_loss(void **state) {
+static void other_options_forget_no_loss(void **) {
   static const char *const pairs[][2] = {
       {"dynamic_quorum quorum_size=51", "dynamic_quorum quorum_size=60"},
       {"static_quorum quorum_size=3", "static_quorum quorum_size=4"},
       {"majority_quorum", "majority_quorum forget_leavers=true"},
   };
-  (void)state;
   for (int i = 0; i < 3; i++) {
     hs *s = hs_new(40 + (uint64_t)i);
     hs_strategy(s, PH_PARTITION_TOLERANCE, pairs[i][0]);

@@ -51,8 +51,7 @@ static void restart_one_by_one(hs *s) {
   hs_rest(s, next_id);
 }
 
-static void new_children_start_during_a_rolling_restart(void **state) {
-  (void)state;
+static void new_children_start_during_a_rolling_restart(void **) {
   for (strategy which = 0; which < STRATEGIES; which++)
     for (int nodes = 3; nodes <= 5; nodes++) {
       hs *s = begin_cluster((uint64_t)nodes, nodes, which);
@@ -65,8 +64,7 @@ static void new_children_start_during_a_rolling_restart(void **state) {
 /* While the cluster waits for the leases of the crashed node 4, node 0 comes back and node 1
  * leaves. The others then depend on the time that node 0 announces, which changes within one view.
  */
-static void a_restart_does_not_prolong_the_wait_after_a_crash(void **state) {
-  (void)state;
+static void a_restart_does_not_prolong_the_wait_after_a_crash(void **) {
   for (strategy which = 0; which < STRATEGIES; which++)
     for (uint64_t down_ms = 1000; down_ms <= 4000; down_ms += 1000) {
       hs *s = begin_cluster(down_ms, 5, which);
@@ -108,8 +106,7 @@ static void restart_grantors_across_a_partition(hs *s, int grantors, int slow) {
   sides_expect(s, all & ~1u);
 }
 
-static void a_forgotten_lease_is_waited_for(void **state) {
-  (void)state;
+static void a_forgotten_lease_is_waited_for(void **) {
   for (strategy which = 0; which < STRATEGIES; which++) {
     hs *s = begin_cluster(10, 3, which);
     restart_grantors_across_a_partition(s, 1, 2);
@@ -119,8 +116,7 @@ static void a_forgotten_lease_is_waited_for(void **state) {
 }
 
 /* Each restarted node sees a quorum of other members, but one of those has just restarted, too. */
-static void nodes_that_restart_together_do_not_end_each_others_wait(void **state) {
-  (void)state;
+static void nodes_that_restart_together_do_not_end_each_others_wait(void **) {
   for (strategy which = 0; which < STRATEGIES; which++)
     for (int slow = 1; slow < 5; slow++) { /* this node announces its views late */
       hs *s = begin_cluster(11, 5, which);
@@ -131,8 +127,7 @@ static void nodes_that_restart_together_do_not_end_each_others_wait(void **state
 }
 
 /* Node 0 has ended its wait early. Node 1 then seems dead to the others, and keeps running. */
-static void a_member_lost_just_after_a_restart_is_waited_for(void **state) {
-  (void)state;
+static void a_member_lost_just_after_a_restart_is_waited_for(void **) {
   for (strategy which = 0; which < STRATEGIES; which++)
     for (uint64_t ms = 0; ms < 3000; ms = 4 * ms + 10) {
       hs *s = begin_cluster(ms, 3, which);
@@ -186,8 +181,7 @@ static void restart_as(hs *s, int node, bool waives) {
   hs_join(s, node, (node + 1) % s->count);
 }
 
-static void without_leases_neither_a_first_start_nor_a_failover_waits(void **state) {
-  (void)state;
+static void without_leases_neither_a_first_start_nor_a_failover_waits(void **) {
   for (strategy which = 0; which < STRATEGIES; which++) {
     hs *s = form_with_waivers(which, 7);
     for (int next_id = 0; next_id < SIDES_CHILDREN;) start_promptly(s, 0, &next_id);
@@ -199,8 +193,7 @@ static void without_leases_neither_a_first_start_nor_a_failover_waits(void **sta
   }
 }
 
-static void a_storage_that_has_granted_no_lease_spares_the_wait(void **state) {
-  (void)state;
+static void a_storage_that_has_granted_no_lease_spares_the_wait(void **) {
   for (int is_wiped = 0; is_wiped < 2; is_wiped++) {
     hs *s = begin_with_waivers(STATIC, 7);
     (void)failover_ms(s, 0, 6);
@@ -215,8 +208,7 @@ static void a_storage_that_has_granted_no_lease_spares_the_wait(void **state) {
 }
 
 /* The lost node seems dead to the others, and keeps running. */
-static void all_use_leases_while_one_member_does(void **state) {
-  (void)state;
+static void all_use_leases_while_one_member_does(void **) {
   for (strategy which = 0; which < STRATEGIES; which++)
     for (int lost = 0; lost < 2; lost++) {
       hs *s = begin_with_waivers(which, 6);
@@ -232,8 +224,7 @@ static void all_use_leases_while_one_member_does(void **state) {
     }
 }
 
-static void a_rolling_restart_changes_the_option(void **state) {
-  (void)state;
+static void a_rolling_restart_changes_the_option(void **) {
   for (strategy which = 0; which < STRATEGIES; which++)
     for (int waives = 0; waives < 2; waives++) {
       hs *s = begin_with_waivers(which, waives ? 0 : 7);
@@ -247,8 +238,7 @@ static void a_rolling_restart_changes_the_option(void **state) {
 }
 
 /* Node 1 has recorded that it grants no lease, and then grants one to node 0. */
-static void a_waiving_node_waits_for_the_leases_of_its_last_run(void **state) {
-  (void)state;
+static void a_waiving_node_waits_for_the_leases_of_its_last_run(void **) {
   hs *s = begin_with_waivers(STATIC, 7);
   sides_leave(s, 0);
   restart_as(s, 0, false);
@@ -259,8 +249,7 @@ static void a_waiving_node_waits_for_the_leases_of_its_last_run(void **state) {
   hs_free(s);
 }
 
-static void no_lease_is_granted_while_the_storage_denies_it(void **state) {
-  (void)state;
+static void no_lease_is_granted_while_the_storage_denies_it(void **) {
   hs *s = begin_with_waivers(STATIC, 7);
   sides_leave(s, 0);
   hs_crash(s, 2);
@@ -282,8 +271,7 @@ static void restart_joining_all(hs *s, int node) {
   hs_hub(s, node);
 }
 
-static void nodes_that_restart_behind_a_partition_run_nothing(void **state) {
-  (void)state;
+static void nodes_that_restart_behind_a_partition_run_nothing(void **) {
   static const char *const strategies[] = {"dynamic_quorum quorum_size=51", "majority_quorum"};
   for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
     hs *s = sides_begin(20, 5, strategies[i]);

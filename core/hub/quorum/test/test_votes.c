@@ -11,14 +11,13 @@ static void end(hs *s) {
 
 static bool full; /* the disk */
 
-static bool keep_votes(void *ctx, ph_hub *h, const ph_bytes *votes) {
+static bool keep_votes(void *ctx, ph_hub *, const ph_bytes *votes) {
   const hs_node *n = ctx;
   assert_int_equal(ph_votes_check(votes->data, votes->len), 0);
   if (full) return false;
   if (n->host) return true;
   ph_bytes_unref(&n->s->te.env, kept);
   kept = ph_bytes_new(&n->s->te.env, votes->data, votes->len);
-  (void)h;
   return true;
 }
 
@@ -45,8 +44,7 @@ static hs *grow(uint64_t seed, int nodes, const char *strategy) {
   return s;
 }
 
-static void newcomers_give_a_smaller_side_no_quorum(void **state) {
-  (void)state;
+static void newcomers_give_a_smaller_side_no_quorum(void **) {
   hs *s = grow(30, 5, "majority_quorum");
   sides_cut(s, 3, true);
   hs_ms(s, SIDES_SEEN_MS);
@@ -65,8 +63,7 @@ static void newcomers_give_a_smaller_side_no_quorum(void **state) {
 }
 
 /* It runs children with a lease from the only node that has one. */
-static void a_node_without_a_vote_is_waited_for(void **state) {
-  (void)state;
+static void a_node_without_a_vote_is_waited_for(void **) {
   hs *s = grow(41, 1, "majority_quorum");
   hs_add(s);
   hs_ms(s, 1500);
@@ -81,8 +78,7 @@ static void a_node_without_a_vote_is_waited_for(void **state) {
 }
 
 /* It is the one that changes the list from then on. */
-static void a_node_that_is_first_by_name_gets_a_vote(void **state) {
-  (void)state;
+static void a_node_that_is_first_by_name_gets_a_vote(void **) {
   static const char *const names[] = {"c@sim", "a@sim", "b@sim"};
   hs *s = hs_new(36);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "majority_quorum");
@@ -104,13 +100,11 @@ static void a_node_that_is_first_by_name_gets_a_vote(void **state) {
   end(s);
 }
 
-static bool has_more_votes(hs *s, void *arg) {
-  (void)s;
+static bool has_more_votes(hs *, void *arg) {
   return kept->len > *(size_t *)arg;
 }
 
-static void a_list_that_could_not_be_kept_is_kept_later(void **state) {
-  (void)state;
+static void a_list_that_could_not_be_kept_is_kept_later(void **) {
   hs *s = hs_new(43);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "majority_quorum");
   hs_add(s);
@@ -125,8 +119,7 @@ static void a_list_that_could_not_be_kept_is_kept_later(void **state) {
 }
 
 /* The next change of the list waits for it, too. */
-static void a_node_that_joins_during_a_change_gets_a_vote(void **state) {
-  (void)state;
+static void a_node_that_joins_during_a_change_gets_a_vote(void **) {
   hs *s = hs_new(42);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "majority_quorum");
   hs_add(s);
@@ -144,8 +137,7 @@ static void a_node_that_joins_during_a_change_gets_a_vote(void **state) {
   end(s);
 }
 
-static void a_node_knows_the_others_from_its_file(void **state) {
-  (void)state;
+static void a_node_knows_the_others_from_its_file(void **) {
   hs *s = grow(31, 3, "majority_quorum");
   assert_non_null(kept);
   s->config.votes = kept->data;
@@ -163,8 +155,7 @@ static void a_node_knows_the_others_from_its_file(void **state) {
 }
 
 /* Another strategy applied until then: that of the node that had run longest. */
-static void a_node_that_loses_the_leader_knows_the_others_from_its_file(void **state) {
-  (void)state;
+static void a_node_that_loses_the_leader_knows_the_others_from_its_file(void **) {
   hs *s = grow(44, 3, "majority_quorum");
   ph_bytes *file = ph_bytes_ref(kept);
   for (int i = 0; i < 3; i++) hs_crash(s, i);
@@ -191,8 +182,7 @@ static void a_node_that_loses_the_leader_knows_the_others_from_its_file(void **s
   end(s);
 }
 
-static void leavers_count_unless_they_are_forgotten(void **state) {
-  (void)state;
+static void leavers_count_unless_they_are_forgotten(void **) {
   for (int forget = 0; forget < 2; forget++) {
     hs *s = grow(32, 4, forget ? "majority_quorum forget_leavers=true" : "majority_quorum");
     for (int i = 3; i > 0; i--) {
@@ -205,15 +195,13 @@ static void leavers_count_unless_they_are_forgotten(void **state) {
   }
 }
 
-static bool is_known_to_leave(hs *s, void *arg) {
-  (void)arg;
+static bool is_known_to_leave(hs *s, void *) {
   PH_EACH(const ph_member, m, &s->n[0].hub->members.all, all)
     if (m->leaving) return true;
   return false;
 }
 
-static void a_leaver_that_cannot_finish_loses_its_vote(void **state) {
-  (void)state;
+static void a_leaver_that_cannot_finish_loses_its_vote(void **) {
   for (int is_cut = 0; is_cut < 2; is_cut++) {
     hs *s = grow(32, 5, "majority_quorum forget_leavers=true");
     for (int i = 4; i > 1; i--) {
@@ -271,8 +259,7 @@ static void stop_together(hs *s, int leavers, unsigned survivors) {
   end(s);
 }
 
-static void leavers_that_time_out_with_children_leave_a_quorum(void **state) {
-  (void)state;
+static void leavers_that_time_out_with_children_leave_a_quorum(void **) {
   for (int nodes = 4; nodes <= 5; nodes++) {
     hs *s = with_short_stops(nodes);
     /* No vote can change between the end of the children and the exit. */
@@ -282,8 +269,7 @@ static void leavers_that_time_out_with_children_leave_a_quorum(void **state) {
   }
 }
 
-static void leavers_that_time_out_beside_a_newcomer_leave_a_quorum(void **state) {
-  (void)state;
+static void leavers_that_time_out_beside_a_newcomer_leave_a_quorum(void **) {
   for (int leavers = 2; leavers <= 3; leavers++) {
     hs *s = with_short_stops(3);
     add_newcomer(s);
@@ -293,8 +279,7 @@ static void leavers_that_time_out_beside_a_newcomer_leave_a_quorum(void **state)
 
 /* Without the newcomer's vote, the removal of the leaver would cost the quorum. With it, the list
  * cannot change until any lease from before the newcomer's start has expired. */
-static void a_leaver_beside_a_lost_voter_leaves_a_quorum(void **state) {
-  (void)state;
+static void a_leaver_beside_a_lost_voter_leaves_a_quorum(void **) {
   hs *s = with_voters(3, 12000);
   start_deaf_children(s);
   hs_crash(s, 2);
@@ -304,8 +289,7 @@ static void a_leaver_beside_a_lost_voter_leaves_a_quorum(void **state) {
 }
 
 /* A cluster is stopped, and one node gets the order later than the others. */
-static void the_last_voter_stays_for_the_children_of_other_leavers(void **state) {
-  (void)state;
+static void the_last_voter_stays_for_the_children_of_other_leavers(void **) {
   hs *s = with_voters(3, 10000);
   s->n[2].lacks = HS_KIND('d');
   start_deaf_children(s);
@@ -320,8 +304,7 @@ static void the_last_voter_stays_for_the_children_of_other_leavers(void **state)
   end(s);
 }
 
-static void a_leaver_waits_for_a_vote_that_the_quorum_needs(void **state) {
-  (void)state;
+static void a_leaver_waits_for_a_vote_that_the_quorum_needs(void **) {
   hs *s = grow(36, 2, "majority_quorum");
   hs_add(s);
   assert_true(hs_until(s, hs_formed, NULL, 5000));
@@ -332,8 +315,7 @@ static void a_leaver_waits_for_a_vote_that_the_quorum_needs(void **state) {
   end(s);
 }
 
-static void a_rolling_restart_uses_up_no_votes(void **state) {
-  (void)state;
+static void a_rolling_restart_uses_up_no_votes(void **) {
   hs *s = sides_begin(
       35, 3, "majority_quorum initial_cluster_size=3 track_max_size=false forget_leavers=true");
   hs_ms(s, 10000);
@@ -353,8 +335,7 @@ static void a_rolling_restart_uses_up_no_votes(void **state) {
 }
 
 /* A node is stopped, another one started, and the next goes when that one is listed. */
-static void a_rolling_restart_under_new_names_costs_no_quorum(void **state) {
-  (void)state;
+static void a_rolling_restart_under_new_names_costs_no_quorum(void **) {
   for (uint64_t boot = 0; boot < 2000; boot += 1000) {
     hs *s = grow(36, 3, "majority_quorum forget_leavers=true");
     for (int i = 0; i < 3; i++) {
@@ -374,10 +355,9 @@ static uint64_t kids_on(const hs *s, int node) {
   return n;
 }
 
-static void a_newcomer_with_more_votes_stops_nothing(void **state) {
+static void a_newcomer_with_more_votes_stops_nothing(void **) {
   static const char *const strategies[] = {"majority_quorum",
                                            "majority_quorum initial_cluster_size=3"};
-  (void)state;
   for (int i = 0; i < 2; i++) {
     hs *s = sides_begin(37, 3, strategies[i]);
     hs_ms(s, 20000);
@@ -392,10 +372,9 @@ static void a_newcomer_with_more_votes_stops_nothing(void **state) {
 }
 
 /* It is the last one of three, and was told to go on alone. */
-static void a_newcomer_whose_list_was_reset_stops_nothing(void **state) {
+static void a_newcomer_whose_list_was_reset_stops_nothing(void **) {
   static const char *const strategies[] = {"majority_quorum",
                                            "majority_quorum initial_cluster_size=3"};
-  (void)state;
   for (int i = 0; i < 2; i++) {
     hs *s = sides_begin(38, 5, strategies[i]);
     for (int n = 5; n < 8; n++) {
@@ -419,8 +398,7 @@ static void a_newcomer_whose_list_was_reset_stops_nothing(void **state) {
 }
 
 /* It has its file, and another node has a lease from it. */
-static void the_only_node_with_a_vote_waits_after_a_restart(void **state) {
-  (void)state;
+static void the_only_node_with_a_vote_waits_after_a_restart(void **) {
   hs *s = grow(39, 2, "majority_quorum track_max_size=false");
   s->config.votes = kept->data;
   s->config.votes_len = kept->len;
@@ -434,8 +412,7 @@ static void the_only_node_with_a_vote_waits_after_a_restart(void **state) {
 }
 
 /* The list has no room for another one. */
-static void the_only_node_with_a_vote_gives_it_away(void **state) {
-  (void)state;
+static void the_only_node_with_a_vote_gives_it_away(void **) {
   hs *s = grow(41, 2, "majority_quorum track_max_size=false forget_leavers=true");
   sides_leave(s, 0);
   hs_ms(s, 60000);
@@ -445,8 +422,7 @@ static void the_only_node_with_a_vote_gives_it_away(void **state) {
 
 /* Five of seven nodes are lost, and the list is reset for the other two. Four new ones, which have
  * found each other before, join them. Then one of those that were lost comes back. */
-static void a_lost_node_does_not_undo_a_reset(void **state) {
-  (void)state;
+static void a_lost_node_does_not_undo_a_reset(void **) {
   hs *s = grow(42, 7, "majority_quorum");
   ph_bytes *before = ph_bytes_ref(kept);
   for (int i = 2; i < 7; i++) hs_crash(s, i);
@@ -473,8 +449,7 @@ static void a_lost_node_does_not_undo_a_reset(void **state) {
 
 /* Two of five nodes are cut off. The others have taken in three more, and then all of those are
  * lost: their lists have more votes than the one that is reset. */
-static void a_node_with_a_newer_list_does_not_undo_a_reset(void **state) {
-  (void)state;
+static void a_node_with_a_newer_list_does_not_undo_a_reset(void **) {
   hs *s = grow(45, 5, "majority_quorum");
   sides_cut(s, 3, true);
   hs_ms(s, SIDES_SEEN_MS);
@@ -501,8 +476,7 @@ static void a_node_with_a_newer_list_does_not_undo_a_reset(void **state) {
 }
 
 /* The same where the list did not begin with one node. */
-static void nor_does_one_of_a_cluster_of_a_given_size(void **state) {
-  (void)state;
+static void nor_does_one_of_a_cluster_of_a_given_size(void **) {
   hs *s = sides_begin(46, 3, "majority_quorum initial_cluster_size=3");
   sides_cut(s, 1, true);
   hs_ms(s, SIDES_SEEN_MS);
@@ -527,8 +501,7 @@ static void nor_does_one_of_a_cluster_of_a_given_size(void **state) {
   end(s);
 }
 
-static void a_reset_ends_the_wait_for_lost_nodes(void **state) {
-  (void)state;
+static void a_reset_ends_the_wait_for_lost_nodes(void **) {
   hs *s = grow(33, 5, "majority_quorum");
   for (int i = 2; i < 5; i++) hs_crash(s, i);
   hs_ms(s, SIDES_SEEN_MS);
@@ -545,8 +518,7 @@ static void a_reset_ends_the_wait_for_lost_nodes(void **state) {
   end(s);
 }
 
-static void a_reset_with_a_quorum_stops_nothing(void **state) {
-  (void)state;
+static void a_reset_with_a_quorum_stops_nothing(void **) {
   hs *s = grow(39, 5, "majority_quorum");
   for (unsigned nodes = 31; nodes > 3; nodes >>= 2) { /* 5 of 5, 3 of 5 */
     int n = __builtin_popcount(nodes);
@@ -565,8 +537,7 @@ static void a_reset_with_a_quorum_stops_nothing(void **state) {
 }
 
 /* It goes by the others' strategies, and by their list, too. */
-static void a_hub_that_was_given_no_quorum_knows_who_has_a_vote(void **state) {
-  (void)state;
+static void a_hub_that_was_given_no_quorum_knows_who_has_a_vote(void **) {
   for (int i = 1; i < 5; i++) {
     hs *s = hs_new(80 + (uint64_t)i);
     hs_strategy(s, PH_PARTITION_TOLERANCE, "majority_quorum");
@@ -589,8 +560,7 @@ static void a_hub_that_was_given_no_quorum_knows_who_has_a_vote(void **state) {
 }
 
 /* The options change before the hub has stopped its children for another list. */
-static void other_options_forget_no_other_list(void **state) {
-  (void)state;
+static void other_options_forget_no_other_list(void **) {
   hs *s = grow(60, 3, "majority_quorum");
   for (int i = 1; i < 3; i++) hs_crash(s, i);
   hs_ms(s, SIDES_SEEN_MS);
@@ -623,8 +593,7 @@ static uint64_t votes_kept(hs *s, int node) {
 }
 
 /* A node lacks memory for a moment as a third one gets a vote. */
-static void a_node_that_lacked_memory_keeps_the_list(void **state) {
-  (void)state;
+static void a_node_that_lacked_memory_keeps_the_list(void **) {
   bool tripped = true;
   for (int n = 1; tripped && n < 4000; n += 1 + n / 30) {
     hs *s = sides_begin(30, 2, "majority_quorum");
@@ -641,15 +610,13 @@ static void a_node_that_lacked_memory_keeps_the_list(void **state) {
   }
 }
 
-static bool third_has_vote(hs *s, void *arg) {
-  (void)arg;
+static bool third_has_vote(hs *s, void *) {
   return votes_kept(s, 0) == 3;
 }
 
 /* The first node has told the others of the third one's vote, and its link to the second one breaks
  * before that has arrived. */
-static void a_list_that_is_lost_with_a_link_is_told_again(void **state) {
-  (void)state;
+static void a_list_that_is_lost_with_a_link_is_told_again(void **) {
   hs *s = sides_begin(31, 2, "majority_quorum");
   hs_ms(s, 20000);
   hs_add(s);
@@ -661,8 +628,7 @@ static void a_list_that_is_lost_with_a_link_is_told_again(void **state) {
   end(s);
 }
 
-static void a_damaged_list_is_refused(void **state) {
-  (void)state;
+static void a_damaged_list_is_refused(void **) {
   const uint8_t newer[] = "\x96\xaaphub votes\x02\x00\x07\x01\x90";
   const uint8_t good[] = "\x96\xaaphub votes\x01\x00\x07\x01\x92\xa1n\x01";
   assert_int_equal(ph_votes_check(newer, sizeof newer - 1), PH_EVERSION);
@@ -698,8 +664,7 @@ static int tell_names(hs *s, const ph_buf *head, int from, int n, uint64_t numbe
   return err;
 }
 
-static void a_list_of_votes_stays_one_that_others_accept(void **state) {
-  (void)state;
+static void a_list_of_votes_stays_one_that_others_accept(void **) {
   hs *s = sides_begin(37, 2, "majority_quorum initial_cluster_size=2");
   const ph_hub *h = s->n[0].hub;
   ph_buf head;
@@ -720,19 +685,13 @@ static void a_list_of_votes_stays_one_that_others_accept(void **state) {
 
 static int sent;
 
-static int count_sent(void *ctx, uint32_t type, uint64_t a, uint64_t b, const void *p, size_t n) {
-  (void)ctx;
-  (void)a;
-  (void)b;
-  (void)p;
-  (void)n;
+static int count_sent(void *, uint32_t type, uint64_t, uint64_t, const void *, size_t) {
   sent += type == PH_CMD_SEND;
   return 0;
 }
 
 /* The other one may have begun with another size, and would answer as well. */
-static void a_list_without_names_is_no_answer(void **state) {
-  (void)state;
+static void a_list_without_names_is_no_answer(void **) {
   hs *s = hs_new(46);
   hs_strategy(s, PH_PARTITION_TOLERANCE, "majority_quorum initial_cluster_size=4");
   for (int i = 0; i < 2; i++) hs_add(s);
@@ -755,8 +714,7 @@ static void a_list_without_names_is_no_answer(void **state) {
 }
 
 /* With 2 nodes in view there is a quorum while fewer than 28,570 are lost. */
-static void few_lost_nodes_are_taken_on_trust(void **state) {
-  (void)state;
+static void few_lost_nodes_are_taken_on_trust(void **) {
   hs *s = sides_begin(38, 2, "dynamic_quorum quorum_size=0.007");
   ph_hub *h = s->n[0].hub;
   ph_buf head;

@@ -18,8 +18,7 @@ static void nobody_runs(hs *s, int from, int n) {
   }
 }
 
-static void they_go_after_a_while(void **state) {
-  (void)state;
+static void they_go_after_a_while(void **) {
   hs *s = hs_world(1, 3);
   hs_start_all(s, 0, 0, 5000, "ok");
   hs_rest(s, 5000); /* node 1 knows them all */
@@ -37,8 +36,7 @@ static void they_go_after_a_while(void **state) {
 }
 
 /* under starts and stops without end, when no two digests are ever equal */
-static void they_go_while_others_come(void **state) {
-  (void)state;
+static void they_go_while_others_come(void **) {
   hs *s = hs_world(2, 2);
   int most = 0;
   for (int round = 0; round < 120; round++) {
@@ -56,8 +54,7 @@ static void they_go_while_others_come(void **state) {
   hs_free(s);
 }
 
-static void a_crashed_node_that_comes_back_brings_nothing(void **state) {
-  (void)state;
+static void a_crashed_node_that_comes_back_brings_nothing(void **) {
   hs *s = hs_world(3, 3);
   hs_start_all(s, 0, 0, 300, "ok");
   hs_ms(s, 100);
@@ -73,8 +70,7 @@ static void a_crashed_node_that_comes_back_brings_nothing(void **state) {
 }
 
 /* behind a cut, for longer than tombstones are kept */
-static void a_node_that_is_cut_off_for_long_brings_nothing(void **state) {
-  (void)state;
+static void a_node_that_is_cut_off_for_long_brings_nothing(void **) {
   for (int restart = 0; restart < 2; restart++) {
     hs *s = hs_world(4, 3);
     hs_start_all(s, 0, 0, 100, "ok");
@@ -113,8 +109,7 @@ static void brings_nothing_back(hs *s) {
 
 /* A node that joined after the stop, and after its tombstones, knows what has ended: also when it
  * alone is left to meet the one that was cut off. */
-static void a_newcomer_knows_what_ended_before_it_came(void **state) {
-  (void)state;
+static void a_newcomer_knows_what_ended_before_it_came(void **) {
   for (int how = 0; how < 3; how++) {
     hs *s = hs_world(5, 2);
     hs_start_all(s, 0, 0, 60, "ok");
@@ -138,8 +133,7 @@ static void a_newcomer_knows_what_ended_before_it_came(void **state) {
 
 /* All that the lost node has met are gone before they have noticed that it is lost. Those that are
  * left have never heard of it, and stop what it runs. */
-static void nobody_needs_to_know_who_is_lost(void **state) {
-  (void)state;
+static void nobody_needs_to_know_who_is_lost(void **) {
   for (int how = 0; how < 2; how++) {
     hs *s = hs_world(8, 2);
     hs_start_all(s, 0, 0, 60, "ok");
@@ -165,8 +159,7 @@ static void nobody_needs_to_know_who_is_lost(void **state) {
 
 /* An arbiter dies when only one node has heard of its starts, and its successors have yet to hear
  * of them when they hear of a stop: it stops them all the same. */
-static void a_stop_ends_what_its_arbiter_does_not_know(void **state) {
-  (void)state;
+static void a_stop_ends_what_its_arbiter_does_not_know(void **) {
   hs *s = hs_world(6, 4);
   hs_op o, x;
   hs_cut_way(s, 3, 1, true);
@@ -203,8 +196,7 @@ static double churn(hs *s, int id, int rounds) {
   return (double)(clock() - from);
 }
 
-static void the_tenthousandth_stop_of_a_child_costs_no_more_than_the_first(void **state) {
-  (void)state;
+static void the_tenthousandth_stop_of_a_child_costs_no_more_than_the_first(void **) {
   hs *s = hs_world(7, 1);
   (void)churn(s, 0, 12000);
   assert_int_equal(tombs(s, 0), 12000);
@@ -247,8 +239,7 @@ static uint64_t bytes_of_a_heal(int ended) {
   return sent;
 }
 
-static void after_a_cut_ranges_are_told(void **state) {
-  (void)state;
+static void after_a_cut_ranges_are_told(void **) {
   uint64_t few = bytes_of_a_heal(100), many = bytes_of_a_heal(10000);
   if (many > few + few / 10)
     print_message("%d bytes, %d for 100 times as many\n", (int)few, (int)many);
@@ -256,8 +247,7 @@ static void after_a_cut_ranges_are_told(void **state) {
 }
 
 /* Memory follows the children that live, not those that have ended, whoever has started them. */
-static void what_has_ended_takes_little_memory(void **state) {
-  (void)state;
+static void what_has_ended_takes_little_memory(void **) {
   static const int requesters[] = {1, 10, 100};
   for (int i = 0; i < 3; i++) {
     hs *s = hs_world(9, 1);

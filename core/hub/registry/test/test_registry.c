@@ -30,8 +30,7 @@ static hs *world(void) {
   return s;
 }
 
-static void rows_are_found_by_ids_of_any_length(void **state) {
-  (void)state;
+static void rows_are_found_by_ids_of_any_length(void **) {
   hs *s = world();
   ph_hub *h = s->n[0].hub;
   char id[PH_MAX_ID];
@@ -59,8 +58,7 @@ static void rows_are_found_by_ids_of_any_length(void **state) {
   hs_free(s);
 }
 
-static void a_row_that_cannot_be_stored_leaves_nothing(void **state) {
-  (void)state;
+static void a_row_that_cannot_be_stored_leaves_nothing(void **) {
   hs *s = world();
   ph_hub *h = s->n[0].hub;
   te *mem = &s->n[0].mem;
@@ -84,8 +82,7 @@ static void a_row_that_cannot_be_stored_leaves_nothing(void **state) {
 }
 
 /* Its rows are freed one after the other: no list may lead through those that are gone. */
-static void a_hub_ends_while_it_passes_children_over(void **state) {
-  (void)state;
+static void a_hub_ends_while_it_passes_children_over(void **) {
   hs *s = world();
   ph_hub *h = s->n[0].hub;
   for (size_t i = 0; i < ALIKE; i++) {

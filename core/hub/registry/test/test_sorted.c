@@ -48,8 +48,7 @@ static void check_walks(ph_hub *h, size_t from) {
   assert_int_equal(count_after(h, after, 3), expected < 3 ? expected : 3);
 }
 
-static void rows_come_and_go_during_and_after_the_build(void **state) {
-  (void)state;
+static void rows_come_and_go_during_and_after_the_build(void **) {
   hs *s = hs_new(1);
   hs_add(s);
   ph_hub *h = s->n[0].hub;
@@ -68,8 +67,7 @@ static void rows_come_and_go_during_and_after_the_build(void **state) {
   hs_free(s);
 }
 
-static void a_lack_of_memory_loses_only_the_order(void **state) {
-  (void)state;
+static void a_lack_of_memory_loses_only_the_order(void **) {
   hs *s = hs_new(1);
   hs_add(s);
   ph_hub *h = s->n[0].hub;

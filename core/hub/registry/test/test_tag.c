@@ -33,8 +33,7 @@ static void on_done(void *ctx, ph_op *op) {
   ph_op_free(op);
 }
 
-static bool answered(hs *s, void *arg) {
-  (void)s;
+static bool answered(hs *, void *arg) {
   return ((answer *)arg)->done;
 }
 
@@ -87,8 +86,7 @@ static void expect(hs *s, const char *tag, int n) {
     if (s->n[i].up && s->n[i].hub) assert_int_equal(tagged(s, i, tag, strlen(tag)), n);
 }
 
-static void every_node_finds_the_children_of_a_tag(void **state) {
-  (void)state;
+static void every_node_finds_the_children_of_a_tag(void **) {
   hs *s = hs_world(1, 3);
   start(s, 0, 0, 100, "a");
   start(s, 1, 100, 50, "b");
@@ -101,15 +99,13 @@ static void every_node_finds_the_children_of_a_tag(void **state) {
   hs_free(s);
 }
 
-static bool one_tag_is_left(hs *s, void *arg) {
-  (void)arg;
+static bool one_tag_is_left(hs *s, void *) {
   for (int i = 0; i < s->count; i++)
     if (s->n[i].up && ph_index_count(&s->n[i].hub->registry.tags) != 1) return false;
   return true;
 }
 
-static void stops_and_moves_keep_the_index_right(void **state) {
-  (void)state;
+static void stops_and_moves_keep_the_index_right(void **) {
   hs *s = hs_world(2, 3);
   start(s, 0, 0, 100, "a");
   start(s, 1, 100, 100, "b");
@@ -133,8 +129,7 @@ static void stops_and_moves_keep_the_index_right(void **state) {
 }
 
 /* both sides of a cut start the same ids: the tag is that of the start that shows in the end */
-static void a_merge_shows_one_tag_a_child(void **state) {
-  (void)state;
+static void a_merge_shows_one_tag_a_child(void **) {
   hs *s = hs_world(3, 3);
   hs_cut(s, 0, 1, true);
   hs_cut(s, 0, 2, true);
@@ -154,8 +149,7 @@ static void a_merge_shows_one_tag_a_child(void **state) {
 }
 
 /* two live starts of one id: the larger version shows, and when it ends the other one again */
-static void only_what_shows_is_found(void **state) {
-  (void)state;
+static void only_what_shows_is_found(void **) {
   hs *s = hs_world(6, 1);
   hs_node *n = &s->n[0];
   ph_hub *h = n->hub;
@@ -184,8 +178,7 @@ static void only_what_shows_is_found(void **state) {
   hs_free(s);
 }
 
-static void a_tag_is_any_string(void **state) {
-  (void)state;
+static void a_tag_is_any_string(void **) {
   hs *s = hs_world(4, 2);
   answer a;
   char *big = calloc(1, 70000);
@@ -208,8 +201,7 @@ static void a_tag_is_any_string(void **state) {
 }
 
 /* whichever allocation fails: a child is in the index exactly when it is in the registry */
-static void lack_of_memory_leaves_index_and_registry_alike(void **state) {
-  (void)state;
+static void lack_of_memory_leaves_index_and_registry_alike(void **) {
   for (long n = 1;; n++) {
     hs *s = hs_world(5, 1);
     answer a;

@@ -77,21 +77,18 @@ static void read_rows(const uint32_t *fields, uint32_t known) {
   hs_free(s);
 }
 
-static void rows_have_fields_that_were_added_later(void **state) {
-  (void)state;
+static void rows_have_fields_that_were_added_later(void **) {
   read_rows((uint32_t[ROWS]){0, 2, 0, 3, 0}, 3);
   read_rows((uint32_t[ROWS]){1, 1, 1, 1, 1}, 3);
 }
 
-static void fields_that_are_not_known_are_passed_over(void **state) {
-  (void)state;
+static void fields_that_are_not_known_are_passed_over(void **) {
   read_rows((uint32_t[ROWS]){0, 2, 0, 3, 0}, 1);
   read_rows((uint32_t[ROWS]){2, 0, 0, 0, 4}, 0);
 }
 
 /* Its peers take the former incarnation for another node, so their numbers would differ. */
-static void a_retired_incarnation_is_another_requester(void **state) {
-  (void)state;
+static void a_retired_incarnation_is_another_requester(void **) {
   hs *s = hs_new(1);
   hs_node *n = &s->n[hs_add_bare(s)];
   ph_sys *sys = &n->node.sys;

@@ -17,8 +17,7 @@ static void isolate(hs *s, int node, bool on) {
   hs_ms(s, SIDES_SEEN_MS);
 }
 
-static void an_acknowledged_start_wins_against_an_older_one(void **state) {
-  (void)state;
+static void an_acknowledged_start_wins_against_an_older_one(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = two_members_and_an_observer(seed);
     isolate(s, 0, true);
@@ -38,8 +37,7 @@ static void an_acknowledged_start_wins_against_an_older_one(void **state) {
 }
 
 /* A new holder reports that the child has failed, before the observer has the registry again. */
-static void an_acknowledged_start_outlives_a_later_failure(void **state) {
-  (void)state;
+static void an_acknowledged_start_outlives_a_later_failure(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = two_members_and_an_observer(seed);
     isolate(s, 0, true);
@@ -76,8 +74,7 @@ static hs *stop_and_lose_the_last_member(uint64_t seed, hs_op *stop, uint64_t ti
   return s;
 }
 
-static void a_stop_under_way_ends_the_child_through_another_member(void **state) {
-  (void)state;
+static void a_stop_under_way_ends_the_child_through_another_member(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs_op stop;
     hs *s = stop_and_lose_the_last_member(seed, &stop, 60000);
@@ -91,8 +88,7 @@ static void a_stop_under_way_ends_the_child_through_another_member(void **state)
   }
 }
 
-static void the_children_are_forgotten_when_their_stop_times_out(void **state) {
-  (void)state;
+static void the_children_are_forgotten_when_their_stop_times_out(void **) {
   hs_op stop;
   hs *s = stop_and_lose_the_last_member(1, &stop, 2 * SIDES_SEEN_MS);
   hs_op_wait(s, &stop, 2 * SIDES_SEEN_MS);

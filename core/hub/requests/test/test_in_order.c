@@ -9,8 +9,7 @@ static void finish(hs *s, hs_op *o, int failed) {
   hs_op_end(o);
 }
 
-static void a_start_follows_the_last_stop_of_a_batch(void **state) {
-  (void)state;
+static void a_start_follows_the_last_stop_of_a_batch(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = hs_world(1, nodes);
     hs_op stop, start;
@@ -25,8 +24,7 @@ static void a_start_follows_the_last_stop_of_a_batch(void **state) {
   }
 }
 
-static void a_stop_follows_the_last_start_of_a_batch_after_a_stop(void **state) {
-  (void)state;
+static void a_stop_follows_the_last_start_of_a_batch_after_a_stop(void **) {
   hs *s = hs_world(2, 3);
   hs_op first, start, second;
   hs_start_all(s, 0, LAST, 1, "ok");
@@ -42,8 +40,7 @@ static void a_stop_follows_the_last_start_of_a_batch_after_a_stop(void **state) 
   hs_free(s);
 }
 
-static void the_first_of_two_starts_wins(void **state) {
-  (void)state;
+static void the_first_of_two_starts_wins(void **) {
   hs *s = hs_world(3, 3);
   hs_op batch, single;
   assert_int_equal(hs_start(s, 0, &batch, 0, MANY, "ok", "permanent"), 0);
@@ -53,8 +50,7 @@ static void the_first_of_two_starts_wins(void **state) {
   hs_free(s);
 }
 
-static void a_stop_of_another_id_excuses_no_existing_child(void **state) {
-  (void)state;
+static void a_stop_of_another_id_excuses_no_existing_child(void **) {
   hs *s = hs_world(4, 1);
   hs_op stop, start;
   hs_start_all(s, 0, 0, 2, "ok");
@@ -73,13 +69,11 @@ static const hs_kid *only_kid(hs *s) {
   return PH_FIRST(hs_kid, &s->n[i].kids, list);
 }
 
-static void count(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void count(void *, hs_kid *k, ph_msg *m) {
   k->heard += hs_number_of(m);
 }
 
-static void a_message_after_a_stop_goes_to_the_next_child(void **state) {
-  (void)state;
+static void a_message_after_a_stop_goes_to_the_next_child(void **) {
   hs *s = hs_world(5, 3);
   s->hooks.message = count;
   for (int node = 0; node < 3; node++) {

@@ -17,8 +17,7 @@ static void end(hs *s) {
   free(s);
 }
 
-static bool all_done(hs *s, void *arg) {
-  (void)s;
+static bool all_done(hs *, void *arg) {
   for (hs_op *o = arg; o->s; o++)
     if (!o->done) return false;
   return true;
@@ -33,8 +32,7 @@ static int error_of(hs_op *o, size_t i) {
 
 /* Node 0's requests are stuck on their way to node 2, which has started the same ids for node 1 and
  * dies: what node 0 is then the arbiter of, it refuses to itself. */
-static void a_requester_becomes_the_arbiter(void **state) {
-  (void)state;
+static void a_requester_becomes_the_arbiter(void **) {
   enum { N = 60 };
   hs *s = world(1, 3);
   hs_op o[N + 1] = {{0}}, theirs;
@@ -60,8 +58,7 @@ static void a_requester_becomes_the_arbiter(void **state) {
   end(s);
 }
 
-static void thousands_of_operations_at_once(void **state) {
-  (void)state;
+static void thousands_of_operations_at_once(void **) {
   enum { N = 3000 };
   hs *s = world(2, 3);
   hs_op *o = calloc(N + 1, sizeof *o);
@@ -85,8 +82,7 @@ static void thousands_of_operations_at_once(void **state) {
 }
 
 /* a small operation does not wait behind a large one */
-static void operations_take_turns(void **state) {
-  (void)state;
+static void operations_take_turns(void **) {
   hs *s = world(3, 1);
   hs_op large, small;
   assert_int_equal(hs_start(s, 0, &large, 100, 19000, "ok", "permanent"), 0);
@@ -107,8 +103,7 @@ static void operations_take_turns(void **state) {
 
 /* Node 0 waits for the children that node 1 starts, and has asked for them twice. So its answers
  * need a second holder as it is asked for two stops. */
-static void two_stops_answer_a_start_once(void **state) {
-  (void)state;
+static void two_stops_answer_a_start_once(void **) {
   enum { N = 20 };
   hs *s = world(5, 3);
   hs_op theirs, o[4] = {{0}};
@@ -128,14 +123,12 @@ static void two_stops_answer_a_start_once(void **state) {
   end(s);
 }
 
-static bool has_left(hs *s, void *arg) {
-  (void)s;
+static bool has_left(hs *, void *arg) {
   return ((hs_node *)arg)->stopped;
 }
 
 /* What is not answered within 5 s gets not_alive, and runs nowhere. */
-static void a_leaver_finishes_its_operations_or_gives_them_up(void **state) {
-  (void)state;
+static void a_leaver_finishes_its_operations_or_gives_them_up(void **) {
   hs *s = world(4, 3);
   hs_op slow, never, stop;
   assert_int_equal(hs_start(s, 0, &slow, 0, 30, "slow", "permanent"), 0);
@@ -160,8 +153,7 @@ static void a_leaver_finishes_its_operations_or_gives_them_up(void **state) {
 
 /* Node 1 is in a long call: what was to run there does not, and whose word was to back the answers
  * is silent. */
-static void a_busy_node_holds_up_no_answer(void **state) {
-  (void)state;
+static void a_busy_node_holds_up_no_answer(void **) {
   for (int nodes = 2; nodes <= 4; nodes++) {
     hs *s = world(8, nodes);
     hs_op o;
@@ -181,8 +173,7 @@ static void a_busy_node_holds_up_no_answer(void **state) {
   }
 }
 
-static void a_node_whose_link_was_reset_holds_up_no_answer(void **state) {
-  (void)state;
+static void a_node_whose_link_was_reset_holds_up_no_answer(void **) {
   hs *s = world(8, 2);
   hs_op o;
   hs_options.timeout = 800;
@@ -198,8 +189,7 @@ static void a_node_whose_link_was_reset_holds_up_no_answer(void **state) {
 }
 
 /* deaf children take 5 s to end */
-static void a_leaver_takes_no_longer_than_it_may(void **state) {
-  (void)state;
+static void a_leaver_takes_no_longer_than_it_may(void **) {
   for (int nodes = 1; nodes <= 2; nodes++) {
     hs *s = malloc(sizeof *s);
     assert_non_null(s);
@@ -220,8 +210,7 @@ static void a_leaver_takes_no_longer_than_it_may(void **state) {
   }
 }
 
-static void operations_outlive_their_hub(void **state) {
-  (void)state;
+static void operations_outlive_their_hub(void **) {
   hs *s = world(5, 2);
   hs_op done, waits;
   ph_hub *h = s->n[0].hub;
@@ -253,8 +242,7 @@ static bool has_child_c0(hs *s, void *node) {
   return r && r->child;
 }
 
-static bool drop_changes(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
-  (void)ctx, (void)n, (void)peer;
+static bool drop_changes(void *, hs_node *, uint64_t, const uint8_t *p, size_t len) {
   ph_reader r;
   uint32_t fields;
   uint64_t type;
@@ -264,8 +252,7 @@ static bool drop_changes(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p,
 
 /* The requester's node stays in the cluster, but has no hub that could confirm or withdraw. The
  * withdrawal that the hub has sent as it ended is lost. */
-static void a_failed_start_is_repeated_once_its_requester_has_ended(void **state) {
-  (void)state;
+static void a_failed_start_is_repeated_once_its_requester_has_ended(void **) {
   hs *s = world(7, 2);
   hs_op op;
   int home = hs_home(s, "c0", 2, 0);
@@ -285,8 +272,7 @@ static void a_failed_start_is_repeated_once_its_requester_has_ended(void **state
 }
 
 /* Each side of a partition starts the child. One of the starts times out after the heal. */
-static void a_withdrawn_start_leaves_the_acknowledged_one(void **state) {
-  (void)state;
+static void a_withdrawn_start_leaves_the_acknowledged_one(void **) {
   for (int withdraws = 0; withdraws < 2; withdraws++) {
     hs *s = hs_new(8);
     hs_op op;
@@ -304,8 +290,7 @@ static void a_withdrawn_start_leaves_the_acknowledged_one(void **state) {
 }
 
 /* Only the crashed node could confirm the start that wins, so both starts stay. */
-static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
-  (void)state;
+static void a_child_with_two_lasting_starts_can_be_restarted(void **) {
   hs *s = hs_new(8);
   int winner = 2, loser = 0;
   for (int i = 0; i < 3; i++) hs_add_alone(s);
@@ -343,8 +328,7 @@ static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
 }
 
 /* nobody wants the answer: it goes on, and frees itself */
-static void an_operation_may_be_left_alone(void **state) {
-  (void)state;
+static void an_operation_may_be_left_alone(void **) {
   hs *s = world(6, 2);
   hs_op o, empty;
   assert_int_equal(hs_start(s, 0, &o, 0, 20, "slow", "permanent"), 0);
@@ -383,19 +367,16 @@ static int start_on_a_busy_node(uint64_t timeout) {
   return started;
 }
 
-static void a_long_operation_on_a_busy_node_ends(void **state) {
-  (void)state;
+static void a_long_operation_on_a_busy_node_ends(void **) {
   assert_int_equal(start_on_a_busy_node(60000), LONG_ROWS);
 }
 
-static void a_long_operation_on_a_busy_node_times_out(void **state) {
-  (void)state;
+static void a_long_operation_on_a_busy_node_times_out(void **) {
   assert_in_range(start_on_a_busy_node(2000), 1, LONG_ROWS - 1);
 }
 
 /* The children that move to the newcomer start twice, and the second start ends too late. */
-static void a_start_succeeds_if_its_child_moves_at_once(void **state) {
-  (void)state;
+static void a_start_succeeds_if_its_child_moves_at_once(void **) {
   enum { N = 60 };
   static const char *const swaps[] = {"cold_swap", "cold_swap handover=true", "hot_swap"};
   for (size_t k = 0; k < sizeof swaps / sizeof *swaps; k++) {

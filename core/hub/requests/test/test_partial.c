@@ -5,8 +5,7 @@
 /* Requests that were on the broken link wait until it is known to be broken. */
 static const uint64_t patient = 40000;
 
-static void pair_is_cut_while_children_start(void **state) {
-  (void)state;
+static void pair_is_cut_while_children_start(void **) {
   uint64_t before = hs_options.timeout;
   hs_options.timeout = patient;
   for (uint64_t seed = 0; seed < 5; seed += te_stride()) {
@@ -35,8 +34,7 @@ static void pair_is_cut_while_children_start(void **state) {
 }
 
 /* a chain: whoever is at its ends knows the other end only over two others */
-static void hubs_in_a_chain(void **state) {
-  (void)state;
+static void hubs_in_a_chain(void **) {
   hs *s = hs_world(2, 4);
   for (int a = 0; a < 4; a++) {
     for (int b = 0; b + 1 < a; b++) hs_cut(s, a, b, true);
@@ -60,8 +58,7 @@ static void hubs_in_a_chain(void **state) {
 
 /* Pairs are cut and healed at random, but all stay connected over one node: no child is ever
  * started a second time. */
-static void random_pairs(void **state) {
-  (void)state;
+static void random_pairs(void **) {
   const char *from_seed = getenv("HUB_SEED"), *seeds = getenv("HUB_SEEDS");
   uint64_t first = from_seed ? strtoull(from_seed, NULL, 10) : 0;
   uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_seeds(40), before = hs_options.timeout;
@@ -104,13 +101,11 @@ static void random_pairs(void **state) {
   hs_options.timeout = before;
 }
 
-static bool two_was_replaced(hs *s, void *arg) {
-  (void)arg;
+static bool two_was_replaced(hs *s, void *) {
   return s->n[2].replaced;
 }
 
-static void replaced_node_runs_nothing(void **state) {
-  (void)state;
+static void replaced_node_runs_nothing(void **) {
   hs *s = hs_world(3, 3);
   hs_start_all(s, 0, 0, 300, "ok");
   hs_ms(s, 1000);

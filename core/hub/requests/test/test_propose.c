@@ -8,8 +8,7 @@ static hs *world(uint64_t seed, int nodes) {
   return s;
 }
 
-static void three_nodes_propose_and_one_starts(void **state) {
-  (void)state;
+static void three_nodes_propose_and_one_starts(void **) {
   for (uint64_t seed = 0; seed < 10; seed += te_stride()) {
     hs *s = world(seed, 0);
     for (int i = 0; i < 3; i++) hs_add_bare(s);
@@ -35,8 +34,7 @@ static void three_nodes_propose_and_one_starts(void **state) {
 }
 
 /* each alone at first: both run them, then one does */
-static void groups_with_the_same_ones_meet(void **state) {
-  (void)state;
+static void groups_with_the_same_ones_meet(void **) {
   hs *s = hs_new(20);
   for (int i = 0; i < 4; i++) {
     hs_add_alone(s);
@@ -52,8 +50,7 @@ static void groups_with_the_same_ones_meet(void **state) {
   hs_free(s);
 }
 
-static void what_was_stopped_stays_stopped(void **state) {
-  (void)state;
+static void what_was_stopped_stays_stopped(void **) {
   hs *s = world(30, 2);
   for (int i = 0; i < 2; i++) hs_propose(s, i, 0, 20, "ok", "permanent");
   hs_rest(s, 20);
@@ -83,8 +80,7 @@ static void what_was_stopped_stays_stopped(void **state) {
 }
 
 /* so does one that ended by itself */
-static void what_has_ended_stays_ended(void **state) {
-  (void)state;
+static void what_has_ended_stays_ended(void **) {
   hs *s = world(31, 1);
   hs_propose(s, 0, 0, 4, "ok", "transient");
   hs_rest(s, 4);
@@ -101,8 +97,7 @@ static void what_has_ended_stays_ended(void **state) {
 
 /* A node starts, proposes alone, and only then meets the others, which have stopped some: what it
  * runs yields. */
-static void a_proposal_yields_to_a_stop(void **state) {
-  (void)state;
+static void a_proposal_yields_to_a_stop(void **) {
   hs *s = world(32, 2);
   for (int i = 0; i < 2; i++) hs_propose(s, i, 0, 20, "ok", "permanent");
   hs_rest(s, 20);
@@ -117,8 +112,7 @@ static void a_proposal_yields_to_a_stop(void **state) {
   hs_free(s);
 }
 
-static void one_that_fails_is_tried_again(void **state) {
-  (void)state;
+static void one_that_fails_is_tried_again(void **) {
   hs *s = world(33, 2);
   ph_row *r;
   for (int i = 0; i < 2; i++) hs_propose(s, i, 0, 5, "fail", "permanent");
@@ -143,8 +137,7 @@ static void one_that_fails_is_tried_again(void **state) {
 }
 
 /* ids that a user runs are left alone, whatever the spec */
-static void what_is_known_is_left_alone(void **state) {
-  (void)state;
+static void what_is_known_is_left_alone(void **) {
   hs *s = world(34, 2);
   assert_true(hs_until(s, hs_formed, NULL, 5000));
   hs_start_all(s, 0, 0, 10, "ok");

@@ -35,13 +35,11 @@ static bool scenario(uint64_t seed, long n) {
   return tripped;
 }
 
-static void what_it_runs_goes_on(void **state) {
-  (void)state;
+static void what_it_runs_goes_on(void **) {
   for (uint64_t seed = 1; seed <= 20; seed++) (void)scenario(seed, 0);
 }
 
-static void without_memory_for_it_too(void **state) {
-  (void)state;
+static void without_memory_for_it_too(void **) {
   for (long n = 1; n < 200 && scenario(1, n); n++) {
   }
 }

@@ -22,8 +22,7 @@ static void start(hs *s, hs_op *o, const char *fn) {
   hs_op_end(&earlier);
 }
 
-static void it_is_part_of_the_whole_time(void **state) {
-  (void)state;
+static void it_is_part_of_the_whole_time(void **) {
   for (int nodes = 1; nodes <= 3; nodes += 2) {
     hs *s = world(1, nodes);
     hs_op o;
@@ -40,8 +39,7 @@ static void it_is_part_of_the_whole_time(void **state) {
 }
 
 /* One waits for an earlier start until the time of all is over. */
-static void it_ends_all_of_many_though_it_is_late(void **state) {
-  (void)state;
+static void it_ends_all_of_many_though_it_is_late(void **) {
   enum { MANY = 9000 };
   hs *s = world(4, 2);
   hs_op never, o;
@@ -60,8 +58,7 @@ static void it_ends_all_of_many_though_it_is_late(void **state) {
   end(s);
 }
 
-static void it_takes_the_time_it_has(void **state) {
-  (void)state;
+static void it_takes_the_time_it_has(void **) {
   hs *s = world(2, 3);
   hs_op o;
   hs_options.timeout = 1000; /* limits the starts alone */
@@ -73,8 +70,7 @@ static void it_takes_the_time_it_has(void **state) {
   end(s);
 }
 
-static void nothing_to_roll_back_is_rolled_back(void **state) {
-  (void)state;
+static void nothing_to_roll_back_is_rolled_back(void **) {
   hs *s = world(3, 2);
   hs_op o;
   hs_options.rollback = true;

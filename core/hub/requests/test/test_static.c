@@ -43,8 +43,7 @@ static void expect(hs *s, int from, int n) {
   }
 }
 
-static void each_runs_once_whoever_proposes(void **state) {
-  (void)state;
+static void each_runs_once_whoever_proposes(void **) {
   hs *s = alone(1, 3);
   hs_join(s, 1, 0);
   hs_join(s, 2, 0);
@@ -55,8 +54,7 @@ static void each_runs_once_whoever_proposes(void **state) {
   hs_free(s);
 }
 
-static void clusters_that_meet_keep_one_each(void **state) {
-  (void)state;
+static void clusters_that_meet_keep_one_each(void **) {
   hs *s = alone(2, 4);
   hs_join(s, 1, 0);
   hs_join(s, 3, 2);
@@ -71,8 +69,7 @@ static void clusters_that_meet_keep_one_each(void **state) {
 }
 
 /* Who was alone has started the same ones since: its own end, and those that run go on. */
-static void a_latecomer_restarts_none(void **state) {
-  (void)state;
+static void a_latecomer_restarts_none(void **) {
   hs *s = alone(7, 3);
   hs_join(s, 1, 0);
   hs_ms(s, 1000);
@@ -87,8 +84,7 @@ static void a_latecomer_restarts_none(void **state) {
   hs_free(s);
 }
 
-static void what_was_stopped_stays_so(void **state) {
-  (void)state;
+static void what_was_stopped_stays_so(void **) {
   hs *s = alone(3, 2);
   propose(s, 0, 100, "permanent");
   hs_ms(s, 100);
@@ -114,8 +110,7 @@ static void what_was_stopped_stays_so(void **state) {
   hs_free(s);
 }
 
-static void one_that_was_stopped_can_be_started(void **state) {
-  (void)state;
+static void one_that_was_stopped_can_be_started(void **) {
   hs *s = alone(4, 2);
   propose(s, 0, 10, "permanent");
   hs_ms(s, 100);
@@ -128,8 +123,7 @@ static void one_that_was_stopped_can_be_started(void **state) {
 }
 
 /* a temporary one that has ended is not brought back by the next node that has it in its list */
-static void what_ended_for_good_stays_so(void **state) {
-  (void)state;
+static void what_ended_for_good_stays_so(void **) {
   hs *s = hs_new(5);
   hs_strategy(s, PH_MIGRATION, "cold_swap max_defer_time=1000"); /* such children defer a move */
   for (int i = 0; i < 2; i++) hs_add_alone(s);
@@ -144,8 +138,7 @@ static void what_ended_for_good_stays_so(void **state) {
   hs_free(s);
 }
 
-static void nothing_is_proposed_while_the_node_joins(void **state) {
-  (void)state;
+static void nothing_is_proposed_while_the_node_joins(void **) {
   hs *s = hs_new(6);
   hs_add_alone(s);
   propose(s, 0, 50, "permanent");

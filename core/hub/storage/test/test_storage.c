@@ -39,8 +39,7 @@ static int waiting_for_state(hs *s, int node) {
   return n;
 }
 
-static void each_node_that_is_missed_has_to_be_back_or_forgotten(void **state) {
-  (void)state;
+static void each_node_that_is_missed_has_to_be_back_or_forgotten(void **) {
   hs *s = world(1, 4);
   power_cut(s);
   comes_back(s, 0, 0);
@@ -66,20 +65,17 @@ static int unsaved(hs *s) { /* children whose second node does not have their st
   return n;
 }
 
-static void answers(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void answers(void *, hs_kid *k, ph_msg *m) {
   if (m->cls == PH_C_CALL)
     ph_hub_reply(k->proc, m->ref, ph_msg_bytes(k->proc->sys, PH_C_REPLY, "\x01", 1));
 }
 
-static bool is_answered(hs *s, void *call) {
-  (void)s;
+static bool is_answered(hs *, void *call) {
   return !((hs_call *)call)->busy;
 }
 
-static void children_begin_before_their_states_are_saved_anew(void **state) {
+static void children_begin_before_their_states_are_saved_anew(void **) {
   int many = 6000;
-  (void)state;
   hs *s = world(1, 3);
   hs_start_all(s, 0, KIDS, many - KIDS, "ok");
   hs_ms(s, 1000);
@@ -106,8 +102,7 @@ static void children_begin_before_their_states_are_saved_anew(void **state) {
   hs_free(s);
 }
 
-static void nobody_waits_for_nodes_that_the_others_have_gone_on_without(void **state) {
-  (void)state;
+static void nobody_waits_for_nodes_that_the_others_have_gone_on_without(void **) {
   hs *s = world(2, 3);
   hs_crash(s, 2);
   hs_ms(s, 2000);
@@ -120,8 +115,7 @@ static void nobody_waits_for_nodes_that_the_others_have_gone_on_without(void **s
 }
 
 /* Nothing saves a state, so the hub has no voters. The disk of node 2 still has the start. */
-static void a_forgotten_node_brings_no_stopped_plain_child_back(void **state) {
-  (void)state;
+static void a_forgotten_node_brings_no_stopped_plain_child_back(void **) {
   hs *s = hs_new(5);
   s->disks = s->always = true;
   hs_form(s, 3);
@@ -140,8 +134,7 @@ static void a_forgotten_node_brings_no_stopped_plain_child_back(void **state) {
   hs_free(s);
 }
 
-static void only_children_whose_two_nodes_are_lost_wait_for_them(void **state) {
-  (void)state;
+static void only_children_whose_two_nodes_are_lost_wait_for_them(void **) {
   hs *s = world(3, 5);
   int elsewhere = 0;
   for (int id = 0; id < KIDS; id++)
@@ -158,8 +151,7 @@ static void only_children_whose_two_nodes_are_lost_wait_for_them(void **state) {
   hs_free(s);
 }
 
-static void a_hub_without_children_hears_of_full_disks_and_waits_with_the_others(void **state) {
-  (void)state;
+static void a_hub_without_children_hears_of_full_disks_and_waits_with_the_others(void **) {
   hs *s = world(4, 2);
   s->durable = false; /* a claim waits until most disks have room */
   hs_op o;
@@ -184,8 +176,7 @@ static void a_hub_without_children_hears_of_full_disks_and_waits_with_the_others
   hs_free(s);
 }
 
-static void a_disk_that_hangs_counts_as_one_that_fails(void **state) {
-  (void)state;
+static void a_disk_that_hangs_counts_as_one_that_fails(void **) {
   hs *s = world(7, 3);
   s->n[1].disk.ms = 1000000000;
   hs_add(s);
@@ -199,8 +190,7 @@ static void a_disk_that_hangs_counts_as_one_that_fails(void **state) {
   hs_free(s);
 }
 
-static void a_start_that_no_disk_has_yet_fails_with_its_hub(void **state) {
-  (void)state;
+static void a_start_that_no_disk_has_yet_fails_with_its_hub(void **) {
   hs *s = world(8, 1);
   s->durable = false; /* a durable child runs only once its claim is stored */
   hs_op o;
@@ -231,8 +221,7 @@ static hs *alone_with_a_plain_child(uint64_t seed) {
   return s;
 }
 
-static void an_acknowledged_start_is_on_disk(void **state) {
-  (void)state;
+static void an_acknowledged_start_is_on_disk(void **) {
   hs *s = alone_with_a_plain_child(9);
   crash_before_sync(s, 0);
   comes_back(s, 0, 0);
@@ -241,8 +230,7 @@ static void an_acknowledged_start_is_on_disk(void **state) {
 }
 
 /* Otherwise node 0 would restart without waiting for the node that has stopped its child. */
-static void a_new_member_is_on_the_disks_of_others_before_it_works(void **state) {
-  (void)state;
+static void a_new_member_is_on_the_disks_of_others_before_it_works(void **) {
   hs *s = alone_with_a_plain_child(10);
   s->n[0].disk.ms = 5000;
   hs_form(s, 1);
@@ -256,8 +244,7 @@ static void a_new_member_is_on_the_disks_of_others_before_it_works(void **state)
   hs_free(s);
 }
 
-static void a_hub_that_is_idle_writes_nothing(void **state) {
-  (void)state;
+static void a_hub_that_is_idle_writes_nothing(void **) {
   hs *s = world(5, 2);
   uint64_t before = s->n[0].disk.writes;
   hs_ms(s, 200000);
@@ -266,8 +253,7 @@ static void a_hub_that_is_idle_writes_nothing(void **state) {
 }
 
 /* Whichever allocation fails, a storage is read whole or refused, and written whole in the end. */
-static void nothing_is_lost_for_lack_of_memory(void **state) {
-  (void)state;
+static void nothing_is_lost_for_lack_of_memory(void **) {
   hs *s = hs_new(6);
   s->durable = s->disks = s->always = true;
   hs_form(s, 1);
@@ -293,8 +279,7 @@ static void nothing_is_lost_for_lack_of_memory(void **state) {
   hs_free(s);
 }
 
-static void counts(void *ctx, hs_kid *k, ph_msg *m) {
-  (void)ctx;
+static void counts(void *, hs_kid *k, ph_msg *m) {
   if (m->cls == PH_C_CALL)
     ph_hub_reply(k->proc, m->ref, hs_number_msg(k->proc->sys, PH_C_REPLY, ++k->heard));
 }
@@ -317,9 +302,8 @@ static bool is_answered_without_group(hs *s, void *call) {
   return is_answered(s, call);
 }
 
-static void many_callers_share_the_writes_of_a_fast_disk_and_one_never_waits(void **state) {
+static void many_callers_share_the_writes_of_a_fast_disk_and_one_never_waits(void **) {
   enum { CALLS = 2000 };
-  (void)state;
   hs *s = world(1, 3);
   hs_call calls[KIDS];
   int left = CALLS;
@@ -339,8 +323,7 @@ static void many_callers_share_the_writes_of_a_fast_disk_and_one_never_waits(voi
   hs_free(s);
 }
 
-static void children_that_fall_asleep_within_a_moment_share_their_writes(void **state) {
-  (void)state;
+static void children_that_fall_asleep_within_a_moment_share_their_writes(void **) {
   hs *s = world(1, 3);
   s->sleep_after = 2000;
   for (int i = 0; i < KIDS; i++) hs_start_all(s, 0, KIDS + i, 1, "ok");

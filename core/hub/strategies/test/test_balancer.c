@@ -53,8 +53,7 @@ static double score(const hs *s, int of, int at) { /* as that node knows it */
 static const char *const migrations[] = {NULL, "cold_swap handover=true", "hot_swap handover=true"};
 
 /* One node after another leaves and comes back: only its children move, and then its share. */
-static void a_restart_moves_the_children_of_one_node_and_its_share(void **state) {
-  (void)state;
+static void a_restart_moves_the_children_of_one_node_and_its_share(void **) {
   for (size_t m = 0; m < sizeof migrations / sizeof *migrations; m++) {
     hs *s = world(SHARES, migrations[m], 5, KIDS, "ok");
     for (int i = 0; i < 3; i++) {
@@ -73,8 +72,7 @@ static void a_restart_moves_the_children_of_one_node_and_its_share(void **state)
 }
 
 /* A node leaves while the newcomer is to get its share, and a busy one holds that up. */
-static void children_that_were_to_move_stay_after_a_leave(void **state) {
-  (void)state;
+static void children_that_were_to_move_stay_after_a_leave(void **) {
   hs *s = world(SHARES, NULL, 5, KIDS, "ok");
   int before = starts(s), had = on(s, 4);
   hs_add(s);
@@ -89,8 +87,7 @@ static void children_that_were_to_move_stay_after_a_leave(void **state) {
 }
 
 /* Another node gets busy while they start at their new places. */
-static void children_of_a_leaver_start_once(void **state) {
-  (void)state;
+static void children_of_a_leaver_start_once(void **) {
   hs *s = world("centralized_load_balancer push_interval=20 max_history_size=1",
                 "hot_swap handover=true", 4, KIDS, "slow");
   int before = starts(s), had = on(s, 3);
@@ -102,8 +99,7 @@ static void children_of_a_leaver_start_once(void **state) {
 }
 
 /* The joins come together, or while the children of earlier ones are still moving. */
-static void each_of_several_newcomers_gets_its_share(void **state) {
-  (void)state;
+static void each_of_several_newcomers_gets_its_share(void **) {
   for (uint64_t pause = 0; pause <= 300; pause += 60)
     for (size_t i = 0; i < 3; i++) {
       hs *s = world(SHARES, migrations[i], 1, KIDS, "slow");
@@ -117,8 +113,7 @@ static void each_of_several_newcomers_gets_its_share(void **state) {
     }
 }
 
-static void a_newcomer_without_their_module_moves_no_children(void **state) {
-  (void)state;
+static void a_newcomer_without_their_module_moves_no_children(void **) {
   hs *s = world(SHARES, NULL, 4, KIDS, "ok");
   int before = starts(s), i = hs_add_bare(s);
   s->n[i].lacks = HS_KIND('o');
@@ -130,8 +125,7 @@ static void a_newcomer_without_their_module_moves_no_children(void **state) {
   hs_free(s);
 }
 
-static void the_newest_node_gets_fewer_children_if_it_is_busy(void **state) {
-  (void)state;
+static void the_newest_node_gets_fewer_children_if_it_is_busy(void **) {
   hs *s = world(SHARES, NULL, 1, 0, NULL);
   hs_add(s);
   hs_busy(s, 1, 1);
@@ -142,8 +136,7 @@ static void the_newest_node_gets_fewer_children_if_it_is_busy(void **state) {
   hs_free(s);
 }
 
-static void a_busy_node_that_returns_does_not_count_as_idle(void **state) {
-  (void)state;
+static void a_busy_node_that_returns_does_not_count_as_idle(void **) {
   hs *s = world("centralized_load_balancer", NULL, 3, 0, NULL);
   hs_busy(s, 2, 1);
   hs_ms(s, 300000);
@@ -158,8 +151,7 @@ static void a_busy_node_that_returns_does_not_count_as_idle(void **state) {
 
 /* A node whose clock is an hour ahead has come and gone. The next one gets its share all the same.
  */
-static void a_newcomer_gets_its_share_after_one_with_a_wrong_clock(void **state) {
-  (void)state;
+static void a_newcomer_gets_its_share_after_one_with_a_wrong_clock(void **) {
   hs *s = world(SHARES, NULL, 4, KIDS, "ok");
   int i = hs_add_bare(s);
   ph_memnet_skew(s->net, i, 3600000);
@@ -178,8 +170,7 @@ static void a_newcomer_gets_its_share_after_one_with_a_wrong_clock(void **state)
 
 /* It ran alone before it joined, with its clock an hour ahead. Later newcomers get a share of its
  * children, too. */
-static void a_node_with_a_wrong_clock_shares_its_children(void **state) {
-  (void)state;
+static void a_node_with_a_wrong_clock_shares_its_children(void **) {
   hs *s = world(SHARES, NULL, 4, KIDS, "ok");
   int i = hs_add_bare(s);
   ph_memnet_skew(s->net, i, 3600000);
@@ -201,8 +192,7 @@ static void run_for_a_day(hs *s) {
 /* The first node is a second older than the next one, and its clock runs slower by 20 ppm: that
  * makes 1.7 s a day. Then the link between them breaks, for a moment or for longer: nobody joins.
  */
-static void a_link_that_breaks_changes_neither_leader_nor_places(void **state) {
-  (void)state;
+static void a_link_that_breaks_changes_neither_leader_nor_places(void **) {
   for (int cut = 0; cut < 2; cut++) {
     hs *s = hs_new(1);
     hs_strategy(s, PH_DISTRIBUTION, SHARES);
@@ -229,8 +219,7 @@ static void a_link_that_breaks_changes_neither_leader_nor_places(void **state) {
 
 /* A node is cut off for a while, and both sides start what they lack. When it is back nobody has
  * joined: copies end, no child starts anywhere, and each is where it was before. */
-static void the_end_of_a_cut_moves_no_children(void **state) {
-  (void)state;
+static void the_end_of_a_cut_moves_no_children(void **) {
   for (int away = 0; away < 4; away++) {
     hs *s = world(SHARES, NULL, 3, KIDS, "ok");
     hs_ms(s, 1000);

@@ -80,8 +80,7 @@ static void others_were_not_moved(const hs *s, const uint32_t *starts, int from,
     if (id < from || id >= to) assert_int_equal(s->starts[id], starts[id]);
 }
 
-static void no_node_gets_more_than_its_share(void **state) {
-  (void)state;
+static void no_node_gets_more_than_its_share(void **) {
   for (uint64_t seed = 1; seed <= 60; seed += te_stride()) {
     hs *s = hs_new(seed);
     counts before = {{0}};
@@ -155,15 +154,13 @@ static void join_and_start(const char *migration, const char *fn, uint64_t after
 /* A node has joined, and children on their way there take 5 s to end. If both old nodes counted
  * them as their own, but not as each other's, each would take the other one for the one with room.
  */
-static void starts_do_not_wait_for_children_that_leave(void **state) {
-  (void)state;
+static void starts_do_not_wait_for_children_that_leave(void **) {
   join_and_start("cold_swap", "deaf", 200, 100);
 }
 
 /* Only the new node knows of children on their way there, and each of them takes 200 ms to start.
  * Old nodes find that it has room, and it refuses. */
-static void a_full_node_is_not_asked_again_at_once(void **state) {
-  (void)state;
+static void a_full_node_is_not_asked_again_at_once(void **) {
   join_and_start("hot_swap", "slow", 2, 300);
 }
 
@@ -180,8 +177,7 @@ static int at_home(hs *s, int children) {
 
 /* During a cut each side has all children. The older ones stay, and copies that are about to end
  * take no room. */
-static void after_a_cut_children_go_where_they_belong(void **state) {
-  (void)state;
+static void after_a_cut_children_go_where_they_belong(void **) {
   for (int i = 0; i < 3; i++) {
     hs *s = two_nodes(migrations[i], "ok");
     int before = at_home(s, 200);
@@ -197,8 +193,7 @@ static void after_a_cut_children_go_where_they_belong(void **state) {
 }
 
 /* There is room for all of them, but at first an arbiter knows only its own part. */
-static void many_that_start_at_once_begin_where_they_belong(void **state) {
-  (void)state;
+static void many_that_start_at_once_begin_where_they_belong(void **) {
   hs *s = hs_new(1);
   hs_strategy(s, PH_DISTRIBUTION, "consistent_hashing max_load=1.5");
   hs_form(s, 8);

@@ -7,8 +7,7 @@ enum { SEEDS = 8, IDS = 30, SLOW_US = 20000, REST_MS = 5000 };
 static const char *preferred; /* the name of a node; NULL: none */
 
 /* The preferred node, and then all others by name. */
-static bool ask(void *self, ph_hub *h, ph_ask *asks, size_t n) {
-  (void)self;
+static bool ask(void *, ph_hub *h, ph_ask *asks, size_t n) {
   for (size_t i = 0; i < n; i++) {
     if (preferred) assert_true(ph_ask_node(h, &asks[i], preferred, strlen(preferred)));
     for (size_t k = 0; k < h->placement.ring.node_count; k++) {
@@ -60,25 +59,21 @@ static void stop_replicas(uint64_t seed, const char *synchronization) {
   hs_free(s);
 }
 
-static void a_stop_starts_no_replica(void **state) {
-  (void)state;
+static void a_stop_starts_no_replica(void **) {
   stop_replicas(1, "pubsub");
 }
 
 /* Changes take a random path. */
-static void a_stop_starts_no_replica_with_gossip(void **state) {
-  (void)state;
+static void a_stop_starts_no_replica_with_gossip(void **) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) stop_replicas(seed, "gossip recipients=1");
 }
 
-static bool all_run(hs *s, void *arg) {
-  (void)arg;
+static bool all_run(hs *s, void *) {
   return s->running == IDS;
 }
 
 /* The requester ends these starts, so their arbiter may hear from the holder first. */
-static void a_rollback_starts_no_child_again(void **state) {
-  (void)state;
+static void a_rollback_starts_no_child_again(void **) {
   enum { REQUESTER = 2 };
   hs *s = world(1, "pubsub", "singularity");
   hs_op earlier, op;

@@ -12,11 +12,10 @@ static unsigned muted[SC_NODES];
 static uint64_t dropped_type;  /* no message of this type arrives; 0: all do */
 static int ignores_ready = -1; /* this node lets nobody into its view */
 
-static bool drop_frames(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+static bool drop_frames(void *, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
   ph_reader r;
   uint32_t fields;
   uint64_t type;
-  (void)ctx;
   ph_reader_init(&r, p, len);
   if (ph_r_array(&r, &fields) || ph_r_uint(&r, &type) || type <= PH_H_HELLO) return false;
   if (type == dropped_type || (type == PH_H_READY && n->host == ignores_ready)) return true;
@@ -53,8 +52,7 @@ static void heal(sc *s, const char *nodes) {
   hs_ms(s->w, SC_SILENCE_MS);
 }
 
-static void new_ranges_apply_to_a_row_before_it_gets_another_start(void **state) {
-  (void)state;
+static void new_ranges_apply_to_a_row_before_it_gets_another_start(void **) {
   sc *s = begin();
   start_first(s, 0, MANY);
   sc_partition(s, "01|2");
@@ -69,8 +67,7 @@ static void new_ranges_apply_to_a_row_before_it_gets_another_start(void **state)
 
 /* The second start is broadcast while the sides meet, and the partition returns before the ranges
  * are sent. */
-static void a_start_waits_for_the_ranges_of_its_sender(void **state) {
-  (void)state;
+static void a_start_waits_for_the_ranges_of_its_sender(void **) {
   sc *s = begin();
   start_first(s, s->id, 1);
   sc_partition(s, "02|1");
@@ -124,16 +121,14 @@ static void start_at_the_only_node_that_knows_the_end(int missed_starts) {
   sc_free(s);
 }
 
-static void a_start_is_sent_with_the_ends_of_its_predecessors(void **state) {
-  (void)state;
+static void a_start_is_sent_with_the_ends_of_its_predecessors(void **) {
   start_at_the_only_node_that_knows_the_end(0);
   start_at_the_only_node_that_knows_the_end(2);
 }
 
 /* Node 1 has the ranges of node 0, and stalls before it has let that node into its view. Its
  * standby thread acknowledges starts, which must therefore not wait for ranges again. */
-static void a_seal_does_not_make_changes_wait_for_ranges(void **state) {
-  (void)state;
+static void a_seal_does_not_make_changes_wait_for_ranges(void **) {
   hs *s = hs_world(1, 1);
   s->hooks.frame = drop_frames;
   memset(muted, 0, sizeof muted);

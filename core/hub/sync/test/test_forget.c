@@ -38,8 +38,7 @@ static hs *world(void) {
   return s;
 }
 
-static void all_forget(void **state) {
-  (void)state;
+static void all_forget(void **) {
   hs *s = world();
   for (int i = 0; i < 2; i++) assert_true(keeps(s, i, "n2@sim"));
   assert_int_equal(forget(s, 0, "n2@sim"), 0);
@@ -55,8 +54,7 @@ static void all_forget(void **state) {
 }
 
 /* one that does not read at the moment, and tells the others what it has when it does */
-static void a_late_member_brings_nothing_back(void **state) {
-  (void)state;
+static void a_late_member_brings_nothing_back(void **) {
   hs *s = world();
   hs_away(s, 1, 3000);
   assert_int_equal(forget(s, 0, "n2@sim"), 0);
@@ -70,8 +68,7 @@ static void a_late_member_brings_nothing_back(void **state) {
 }
 
 /* What is said while a link is made anew is lost. */
-static void a_member_whose_link_breaks_forgets_too(void **state) {
-  (void)state;
+static void a_member_whose_link_breaks_forgets_too(void **) {
   hs *s = world();
   const ph_port *port = &s->n[0].node.sys.port;
   const ph_nodeent *n1 = ph_sys_node_named(&s->n[0].node.sys, "n1@sim", 6);
@@ -84,8 +81,7 @@ static void a_member_whose_link_breaks_forgets_too(void **state) {
 }
 
 /* It knows no hub, and so nothing of what has ended there. */
-static void a_node_without_a_hub_tells_the_others(void **state) {
-  (void)state;
+static void a_node_without_a_hub_tells_the_others(void **) {
   hs *s = world();
   int bare = hs_add_bare(s);
   hs_join(s, bare, 0);
@@ -96,8 +92,7 @@ static void a_node_without_a_hub_tells_the_others(void **state) {
   hs_free(s);
 }
 
-static void who_is_there_stays(void **state) {
-  (void)state;
+static void who_is_there_stays(void **) {
   hs *s = world();
   assert_int_equal(forget(s, 0, "n0@sim"), PH_EINVIEW);
   assert_int_equal(forget(s, 0, "n1@sim"), PH_EINVIEW);
@@ -107,8 +102,7 @@ static void who_is_there_stays(void **state) {
 }
 
 /* Nobody dials it, but it may come back all the same, and is a member like any other then. */
-static void one_that_was_forgotten_may_come_back(void **state) {
-  (void)state;
+static void one_that_was_forgotten_may_come_back(void **) {
   hs *s = world();
   assert_int_equal(forget(s, 1, "n2@sim"), 0);
   hs_ms(s, 1000);

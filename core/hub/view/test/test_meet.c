@@ -1,8 +1,7 @@
 /* Hubs that come and go on nodes that stay; hubs that do not fit together; several on a node. */
 #include "hub/test/counters.h"
 
-static bool has_left(hs *s, void *arg) {
-  (void)s;
+static bool has_left(hs *, void *arg) {
   return ((hs_node *)arg)->stopped;
 }
 
@@ -20,8 +19,7 @@ static void ran_on(const hs *s, int n) {
   for (int i = 0; i < n; i++) assert_int_equal(s->most[i], 1);
 }
 
-static void a_rolling_restart_changes_strategies(void **state) {
-  (void)state;
+static void a_rolling_restart_changes_strategies(void **) {
   hs *s = hs_new(1);
   hs_mirror(s, false);
   hs_form(s, 3);
@@ -38,8 +36,7 @@ static void a_rolling_restart_changes_strategies(void **state) {
   hs_free(s);
 }
 
-static void a_cluster_goes_by_an_older_hub_that_appears(void **state) {
-  (void)state;
+static void a_cluster_goes_by_an_older_hub_that_appears(void **) {
   hs *s = hs_new(2);
   hs_mirror(s, true);
   hs_add_alone(s);
@@ -59,14 +56,12 @@ static void a_cluster_goes_by_an_older_hub_that_appears(void **state) {
   hs_free(s);
 }
 
-static bool stands_apart(hs *s, void *arg) {
-  (void)s;
+static bool stands_apart(hs *, void *arg) {
   return ((hs_node *)arg)->hub->life.stage == PH_APART;
 }
 
 /* It cannot know where the children of that cluster belong. */
-static void a_hub_that_lacks_a_strategy_runs_nothing(void **state) {
-  (void)state;
+static void a_hub_that_lacks_a_strategy_runs_nothing(void **) {
   hs *s = hs_new(3);
   hs_mirror(s, true);
   hs_add_alone(s);
@@ -101,8 +96,7 @@ static void a_hub_that_lacks_a_strategy_runs_nothing(void **state) {
 }
 
 /* A rolling restart to a strategy that the old nodes lack, and the other way round. */
-static void children_outlive_the_last_hub_with_their_strategy(void **state) {
-  (void)state;
+static void children_outlive_the_last_hub_with_their_strategy(void **) {
   hs *s = hs_new(5);
   hs_mirror(s, true);
   hs_form(s, 3);
@@ -140,9 +134,8 @@ static hs *one_apart(uint64_t seed) {
   return s;
 }
 
-static void the_last_ones_leave_their_children_to_one_that_stands_apart(void **state) {
+static void the_last_ones_leave_their_children_to_one_that_stands_apart(void **) {
   static const uint64_t ms[] = {0, 1, 2, 50, 200, 950};
-  (void)state;
   for (uint64_t seed = 1; seed <= 60; seed += te_stride()) {
     hs *s = one_apart(seed);
     hs_leave(s, 0);
@@ -161,13 +154,11 @@ static bool knows_all_nodes(hs *s, void *arg) {
   return known == s->count;
 }
 
-static bool lacks_strategy(hs *s, void *arg) {
-  (void)s;
+static bool lacks_strategy(hs *, void *arg) {
   return ((hs_node *)arg)->hub->rules.mismatch;
 }
 
-static bool counts_down(hs *s, void *arg) {
-  (void)s;
+static bool counts_down(hs *, void *arg) {
   int *steps = arg;
   return (*steps)-- <= 0;
 }
@@ -193,8 +184,7 @@ static void leave_and_expect_states(hs *s, int old) {
 }
 
 /* The last hubs begin to leave at each step of the others' own leave. */
-static void states_outlive_the_last_hub_while_another_steps_aside(void **state) {
-  (void)state;
+static void states_outlive_the_last_hub_while_another_steps_aside(void **) {
   for (uint64_t seed = 0; seed < 240; seed += te_stride()) {
     int old = 1 + (int)(seed % 2), heirs = 1 + (int)(seed / 2 % 2), steps = (int)(seed / 4 % 60);
     hs *s = ct_new(seed, true);
@@ -204,8 +194,7 @@ static void states_outlive_the_last_hub_while_another_steps_aside(void **state) 
   }
 }
 
-static void the_last_hub_waits_for_a_busy_one_that_stands_apart(void **state) {
-  (void)state;
+static void the_last_hub_waits_for_a_busy_one_that_stands_apart(void **) {
   hs *s = ct_new(1, true);
   add_counters_and_heirs(s, 1, 1);
   assert_true(hs_until(s, stands_apart, &s->n[1], 20000));
@@ -214,8 +203,7 @@ static void the_last_hub_waits_for_a_busy_one_that_stands_apart(void **state) {
   leave_and_expect_states(s, 1);
 }
 
-static void the_last_hubs_wait_for_all_heirs_that_a_quorum_needs(void **state) {
-  (void)state;
+static void the_last_hubs_wait_for_all_heirs_that_a_quorum_needs(void **) {
   for (uint64_t seed = 0; seed < 8; seed++) {
     hs *s = ct_new(seed, true);
     hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
@@ -226,14 +214,12 @@ static void the_last_hubs_wait_for_all_heirs_that_a_quorum_needs(void **state) {
   }
 }
 
-static bool has_seen_return(hs *s, void *arg) {
-  (void)s;
+static bool has_seen_return(hs *, void *arg) {
   return ((hs_node *)arg)->hub->life.search == PH_SEARCH_RETURNED;
 }
 
 /* Only a call makes the last hub wait for node 2, which is too busy to announce its new hub. */
-static void the_last_hub_calls_again_when_a_returned_heir_leaves(void **state) {
-  (void)state;
+static void the_last_hub_calls_again_when_a_returned_heir_leaves(void **) {
   for (uint64_t seed = 0; seed < 8; seed++) {
     hs *s = ct_new(seed, true);
     add_counters_and_heirs(s, 1, 1);
@@ -253,23 +239,19 @@ static void the_last_hub_calls_again_when_a_returned_heir_leaves(void **state) {
   }
 }
 
-static void count_warnings_of_states(void *count, hs_node *n, int level, const char *line) {
-  (void)n;
+static void count_warnings_of_states(void *count, hs_node *, int level, const char *line) {
   if (level == PH_LOG_WARN && strstr(line, "ended without a handover")) ++*(int *)count;
 }
 
-static bool ends_children(hs *s, void *arg) {
-  (void)s;
+static bool ends_children(hs *, void *arg) {
   return ((hs_node *)arg)->hub->children.end;
 }
 
-static bool holds_no_child(hs *s, void *arg) {
-  (void)s;
+static bool holds_no_child(hs *, void *arg) {
   return ph_list_empty(&((hs_node *)arg)->hub->moves.holding);
 }
 
-static void the_last_hub_warns_of_lost_states_if_a_node_joins_too_late(void **state) {
-  (void)state;
+static void the_last_hub_warns_of_lost_states_if_a_node_joins_too_late(void **) {
   enum { NEVER, IN_TIME, TOO_LATE };
   for (int joins = NEVER; joins <= TOO_LATE; joins++) {
     int warnings = 0;
@@ -292,13 +274,11 @@ static void the_last_hub_warns_of_lost_states_if_a_node_joins_too_late(void **st
   }
 }
 
-static void count_warnings_of_heirs(void *count, hs_node *n, int level, const char *line) {
-  (void)n;
+static void count_warnings_of_heirs(void *count, hs_node *, int level, const char *line) {
   if (level == PH_LOG_WARN && strstr(line, "has not taken over in time")) ++*(int *)count;
 }
 
-static void the_last_hub_leaves_in_time_if_that_one_stays_busy(void **state) {
-  (void)state;
+static void the_last_hub_leaves_in_time_if_that_one_stays_busy(void **) {
   int warnings = 0;
   const uint64_t timeout = 3 * PH_ANSWER_MS;
   hs *s = ct_new(1, true);
@@ -316,8 +296,7 @@ static void the_last_hub_leaves_in_time_if_that_one_stays_busy(void **state) {
 }
 
 /* It has run longer than one that was restarted. */
-static void one_that_stands_apart_leads_nobody_with_the_strategy(void **state) {
-  (void)state;
+static void one_that_stands_apart_leads_nobody_with_the_strategy(void **) {
   hs *s = one_apart(8);
   hs_mirror(s, true);
   restart_hub(s, 0);
@@ -329,8 +308,7 @@ static void one_that_stands_apart_leads_nobody_with_the_strategy(void **state) {
 }
 
 /* After a crash of the last one they work again, and know nothing of its children. */
-static void hubs_work_again_without_the_one_whose_strategy_they_lack(void **state) {
-  (void)state;
+static void hubs_work_again_without_the_one_whose_strategy_they_lack(void **) {
   hs *s = hs_new(6);
   hs_mirror(s, true);
   hs_add(s);
@@ -347,14 +325,12 @@ static void hubs_work_again_without_the_one_whose_strategy_they_lack(void **stat
   hs_free(s);
 }
 
-static void keep_warning(void *ctx, hs_node *n, int level, const char *line) {
-  (void)n;
+static void keep_warning(void *ctx, hs_node *, int level, const char *line) {
   if (level == PH_LOG_WARN) snprintf(ctx, 200, "%s", line);
 }
 
 /* Options are compared by their values, and a change of one is taken over, too. */
-static void hubs_may_be_given_other_intervals(void **state) {
-  (void)state;
+static void hubs_may_be_given_other_intervals(void **) {
   hs *s = hs_new(4);
   char warning[200] = "";
   s->hooks = (hs_hooks){.ctx = warning, .log = keep_warning};
@@ -377,14 +353,12 @@ static void hubs_may_be_given_other_intervals(void **state) {
 
 static int ticks;
 
-static void count_tick(void *self, ph_hub *h) {
-  (void)self, (void)h;
+static void count_tick(void *, ph_hub *) {
   ticks++;
 }
 
 /* Another interval counts at once, also if the last one was endless. */
-static void an_interval_may_end_before_its_time(void **state) {
-  (void)state;
+static void an_interval_may_end_before_its_time(void **) {
   hs *s = hs_new(5);
   hs_strategy(s, PH_SYNCHRONIZATION, "pubsub sync_interval=1000000000000000");
   hs_add(s);
@@ -404,8 +378,7 @@ static void an_interval_may_end_before_its_time(void **state) {
   hs_free(s);
 }
 
-static void a_hub_starts_later_on_a_node_of_the_cluster(void **state) {
-  (void)state;
+static void a_hub_starts_later_on_a_node_of_the_cluster(void **) {
   hs *s = hs_new(3);
   for (int i = 0; i < 4; i++) hs_add_bare(s);
   for (int i = 1; i < 4; i++) hs_join(s, i, 0);
@@ -429,8 +402,7 @@ static void a_hub_starts_later_on_a_node_of_the_cluster(void **state) {
 }
 
 /* by leaving, or at once; after a while, or in the same moment */
-static void a_hub_ends_and_another_begins_on_its_node(void **state) {
-  (void)state;
+static void a_hub_ends_and_another_begins_on_its_node(void **) {
   for (int how = 0; how < 8; how++) {
     hs *s = hs_world(10 + (uint64_t)how, 3);
     bool leave = how & 1, wait = how & 2, busy = how & 4;
@@ -467,8 +439,7 @@ static void a_hub_ends_and_another_begins_on_its_node(void **state) {
   }
 }
 
-static void a_hub_freed_at_once_is_taken_over_at_once(void **state) {
-  (void)state;
+static void a_hub_freed_at_once_is_taken_over_at_once(void **) {
   hs *s = hs_world(20, 3);
   hs_start_all(s, 0, 0, 100, "ok");
   hs_rest(s, 100);
@@ -480,8 +451,7 @@ static void a_hub_freed_at_once_is_taken_over_at_once(void **state) {
 }
 
 /* its BYE is lost: whoever speaks to it is told */
-static void a_hub_that_went_unheard_is_noticed(void **state) {
-  (void)state;
+static void a_hub_that_went_unheard_is_noticed(void **) {
   hs *s = hs_world(21, 3);
   hs_start_all(s, 0, 0, 100, "ok");
   hs_rest(s, 100);
@@ -494,8 +464,7 @@ static void a_hub_that_went_unheard_is_noticed(void **state) {
   hs_free(s);
 }
 
-static void two_hubs_on_a_node_are_independent(void **state) {
-  (void)state;
+static void two_hubs_on_a_node_are_independent(void **) {
   hs *s = hs_world(22, 3);
   ph_hub *first[3], *again;
   for (int i = 0; i < 3; i++) first[i] = s->n[i].hub;
@@ -527,8 +496,7 @@ static void two_hubs_on_a_node_are_independent(void **state) {
   hs_free(s);
 }
 
-static void a_node_gets_its_name_while_its_hub_runs(void **state) {
-  (void)state;
+static void a_node_gets_its_name_while_its_hub_runs(void **) {
   hs *s = hs_world(23, 2);
   hs_start_all(s, 0, 0, 50, "ok");
   s->nameless = true;
@@ -554,8 +522,7 @@ static void a_node_gets_its_name_while_its_hub_runs(void **state) {
   hs_free(s);
 }
 
-static void its_process_is_killed_from_outside(void **state) {
-  (void)state;
+static void its_process_is_killed_from_outside(void **) {
   hs *s = hs_world(24, 2);
   hs_start_all(s, 0, 0, 50, "ok");
   hs_rest(s, 50);
@@ -577,8 +544,7 @@ static void its_process_is_killed_from_outside(void **state) {
 }
 
 /* all leave in one moment: nobody waits for another to take over */
-static void all_leave_at_once(void **state) {
-  (void)state;
+static void all_leave_at_once(void **) {
   hs *s = hs_world(25, 4);
   hs_start_all(s, 0, 0, 100, "ok");
   for (int i = 0; i < 4; i++) hs_leave(s, i);
@@ -587,14 +553,12 @@ static void all_leave_at_once(void **state) {
   hs_free(s);
 }
 
-static bool has_company(hs *s, void *arg) {
-  (void)arg;
+static bool has_company(hs *s, void *) {
   return !ph_list_empty(&s->n[0].hub->members.all);
 }
 
 /* Two nodes are restarted, one right behind the other. */
-static void the_last_one_leaves_its_children_to_one_that_comes(void **state) {
-  (void)state;
+static void the_last_one_leaves_its_children_to_one_that_comes(void **) {
   for (uint64_t ms = 0; ms < 10; ms++) {
     hs *s = hs_world(80 + ms, 2);
     hs_start_all(s, 0, 0, 100, "ok");
@@ -611,8 +575,7 @@ static void the_last_one_leaves_its_children_to_one_that_comes(void **state) {
 }
 
 /* Its Lua computes, so it does not say whether it runs the hub. */
-static void a_leaver_waits_for_no_busy_node(void **state) {
-  (void)state;
+static void a_leaver_waits_for_no_busy_node(void **) {
   hs *s = hs_world(79, 1);
   hs_start_all(s, 0, 0, 10, "ok");
   int busy = hs_add_bare(s);
@@ -628,8 +591,7 @@ static void a_leaver_waits_for_no_busy_node(void **state) {
 /* The requester of many starts was cut off from one of the others, and has crashed after the
  * answers: only the other one knows of them. It runs nothing and could go at once, but goes no
  * sooner than all that it tells has arrived, over a link that takes it slowly. */
-static void a_leaver_tells_what_it_alone_knows(void **state) {
-  (void)state;
+static void a_leaver_tells_what_it_alone_knows(void **) {
   hs *s = hs_new(26);
   int started[1000], n = 0;
   char text[16];
@@ -672,8 +634,7 @@ static bool knows_another_holder(hs *s, void *id) {
 }
 
 /* Nobody withdraws it, for its requester has gone. */
-static void a_leaver_gives_up_a_start_that_never_ends(void **state) {
-  (void)state;
+static void a_leaver_gives_up_a_start_that_never_ends(void **) {
   hs *s = hs_world(27, 3);
   hs_op o;
   int id = at_home(s, 1);
@@ -690,8 +651,7 @@ static void a_leaver_gives_up_a_start_that_never_ends(void **state) {
 }
 
 /* The same nodes run the hub as before, and one of them has not been heard since. */
-static void what_was_said_before_a_hub_began_counts_no_more(void **state) {
-  (void)state;
+static void what_was_said_before_a_hub_began_counts_no_more(void **) {
   hs *s = hs_world(71, 3);
   hs_cut_way(s, 1, 0, true);
   restart_hub(s, 2);
@@ -704,8 +664,7 @@ static void what_was_said_before_a_hub_began_counts_no_more(void **state) {
 
 /* The member that has run longest greets again, and there is no memory for what it says. The view
  * changes before it greets again. */
-static void a_greeting_without_memory_leaves_the_last_one(void **state) {
-  (void)state;
+static void a_greeting_without_memory_leaves_the_last_one(void **) {
   bool tripped = true;
   for (int failing = 1; tripped; failing++) {
     hs *s = hs_world(73, 2);
@@ -730,8 +689,7 @@ static bool counts_from_later(hs *s, void *arg) {
 }
 
 /* A member says that it counts as younger, and another one has no memory for what it says. */
-static void a_new_rank_without_memory_splits_no_view(void **state) {
-  (void)state;
+static void a_new_rank_without_memory_splits_no_view(void **) {
   bool tripped = true;
   for (int failing = 1; tripped; failing++) {
     hs *s = hs_new(83);
@@ -758,8 +716,7 @@ static void a_new_rank_without_memory_splits_no_view(void **state) {
 }
 
 /* Its clock is an hour behind, and it has a strategy that the others lack, or know. */
-static void a_newcomer_with_a_wrong_clock_does_not_lead(void **state) {
-  (void)state;
+static void a_newcomer_with_a_wrong_clock_does_not_lead(void **) {
   for (int knows = 0; knows < 2; knows++) {
     hs *s = hs_world(79, 3);
     hs_start_all(s, 0, 0, 300, "ok");
@@ -789,8 +746,7 @@ static void a_newcomer_with_a_wrong_clock_does_not_lead(void **state) {
 /* A start waits for its turn on the child's home. Another node, which was cut off, has started the
  * child meanwhile. The turn comes when the home has heard of that, and does not act on it yet: a
  * third node has yet to say that it sees the same nodes. */
-static void a_queued_start_meets_another_holder(void **state) {
-  (void)state;
+static void a_queued_start_meets_another_holder(void **) {
   hs *s = hs_new(1);
   hs_op o;
   s->config.max_concurrent_starts = 0;
@@ -826,8 +782,7 @@ static void a_queued_start_meets_another_holder(void **state) {
 }
 
 /* Something is wrong with what one knows, and stays so: they go on, and compare it now and then. */
-static void two_hubs_that_never_agree_compare_with_pauses(void **state) {
-  (void)state;
+static void two_hubs_that_never_agree_compare_with_pauses(void **) {
   hs *s = hs_world(15, 2);
   hs_start_all(s, 0, 0, 60, "ok");
   hs_rest(s, 60);

@@ -53,8 +53,7 @@ static void leaves_soon(hs *s, int node) {
   assert_true(s->n[node].stopped);
 }
 
-static void children_of_a_dead_node_start_beside_it(void **state) {
-  (void)state;
+static void children_of_a_dead_node_start_beside_it(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
@@ -74,8 +73,7 @@ static hs *beside_full_windows(uint64_t seed) {
   return s;
 }
 
-static void messages_may_have_filled_its_window(void **state) {
-  (void)state;
+static void messages_may_have_filled_its_window(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside_full_windows(seed);
@@ -86,8 +84,7 @@ static void messages_may_have_filled_its_window(void **state) {
 }
 
 /* The leave itself waits, as the node has messages for the one that stands still. */
-static void children_move_though_its_window_is_full(void **state) {
-  (void)state;
+static void children_move_though_its_window_is_full(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside_full_windows(seed);
@@ -100,8 +97,7 @@ static void children_move_though_its_window_is_full(void **state) {
   }
 }
 
-static void starts_and_stops_are_answered_beside_it(void **state) {
-  (void)state;
+static void starts_and_stops_are_answered_beside_it(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = 2 * KIDS;
     hs *s = beside(seed, 3);
@@ -111,8 +107,7 @@ static void starts_and_stops_are_answered_beside_it(void **state) {
   }
 }
 
-static void a_node_leaves_beside_it(void **state) {
-  (void)state;
+static void a_node_leaves_beside_it(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
@@ -122,8 +117,7 @@ static void a_node_leaves_beside_it(void **state) {
   }
 }
 
-static void two_stand_still_and_one_dies(void **state) {
-  (void)state;
+static void two_stand_still_and_one_dies(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
@@ -135,8 +129,7 @@ static void two_stand_still_and_one_dies(void **state) {
   }
 }
 
-static void it_may_be_all_that_is_left(void **state) {
-  (void)state;
+static void it_may_be_all_that_is_left(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     hs *s = beside(seed, 3);
     hs_crash(s, 1);
@@ -148,8 +141,7 @@ static void it_may_be_all_that_is_left(void **state) {
 }
 
 /* The hub that joins has run alone before, or waits for its join. */
-static void a_node_that_joins_beside_it_holds_nobody_up(void **state) {
-  (void)state;
+static void a_node_that_joins_beside_it_holds_nobody_up(void **) {
   for (uint64_t seed = 1; seed <= 6; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
@@ -167,8 +159,7 @@ static void a_node_that_joins_beside_it_holds_nobody_up(void **state) {
   }
 }
 
-static void a_node_joins_beside_one_without_the_hub(void **state) {
-  (void)state;
+static void a_node_joins_beside_one_without_the_hub(void **) {
   hs *s = hs_world(1, 3);
   int shell = hs_add_bare(s);
   hs_join(s, shell, 0);
@@ -186,8 +177,7 @@ static bool is_met(hs *s, void *arg) {
   return s->n[0].hub->members.hellos == *(size_t *)arg;
 }
 
-static void one_that_stands_still_while_it_joins_holds_nobody_up(void **state) {
-  (void)state;
+static void one_that_stands_still_while_it_joins_holds_nobody_up(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int n = KIDS;
     hs *s = hs_world(seed, 4);
@@ -205,8 +195,7 @@ static void one_that_stands_still_while_it_joins_holds_nobody_up(void **state) {
 }
 
 /* It has not heard of the newcomer's children. The others do not leave it alone without them. */
-static void it_gets_the_children_of_those_that_come_and_go(void **state) {
-  (void)state;
+static void it_gets_the_children_of_those_that_come_and_go(void **) {
   hs *s = hs_world(1, 2);
   int newcomer = hs_add_alone(s);
   s->n[0].lacks = HS_KIND('o'); /* so no child keeps it from leaving */
@@ -248,8 +237,7 @@ static bool each_runs_but_on(hs *s, void *arg) {
   return true;
 }
 
-static void a_cut_heals_beside_it(void **state) {
-  (void)state;
+static void a_cut_heals_beside_it(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int node = 2;
     hs *s = apart(seed, node);
@@ -265,8 +253,7 @@ static void a_cut_heals_beside_it(void **state) {
   }
 }
 
-static void a_cut_heals_beside_one_without_the_hub(void **state) {
-  (void)state;
+static void a_cut_heals_beside_one_without_the_hub(void **) {
   for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int node = 2, n = KIDS;
     hs *s = apart(seed, node);
@@ -293,8 +280,7 @@ static hs *with_leases(uint64_t seed) {
 }
 
 /* All its links are made anew, so its last messages may have reached nobody. */
-static void only_leases_wait_if_nobody_knows_what_it_runs(void **state) {
-  (void)state;
+static void only_leases_wait_if_nobody_knows_what_it_runs(void **) {
   for (int leases = 0; leases < 2; leases++) {
     int n = KIDS;
     hs *s = leases ? with_leases(1) : beside(1, 3);
@@ -312,8 +298,7 @@ static void only_leases_wait_if_nobody_knows_what_it_runs(void **state) {
 }
 
 /* Children begin on node 3 while node 2 is stopped. When node 2 wakes, node 3 stands still. */
-static void a_node_that_was_stopped_starts_none_of_its_children(void **state) {
-  (void)state;
+static void a_node_that_was_stopped_starts_none_of_its_children(void **) {
   for (uint64_t seed = 1; seed <= 6; seed += te_stride()) {
     int n = KIDS;
     hs *s = with_leases(seed);
@@ -337,10 +322,9 @@ static void a_node_that_was_stopped_starts_none_of_its_children(void **state) {
   }
 }
 
-static void hears_in_order(void *last, hs_kid *k, ph_msg *m) {
+static void hears_in_order(void *last, hs_kid *, ph_msg *m) {
   ph_reader r;
   uint64_t number;
-  (void)k;
   if (m->cls != PH_C_CAST) return;
   ph_reader_init(&r, m->data, m->len);
   assert_int_equal(ph_r_uint(&r, &number), 0);
@@ -348,8 +332,7 @@ static void hears_in_order(void *last, hs_kid *k, ph_msg *m) {
 }
 
 /* The child is slow to end there. It is to go on elsewhere, or there with what it has not read. */
-static void a_leaver_has_mail_for_a_child_that_ends_there(void **state) {
-  (void)state;
+static void a_leaver_has_mail_for_a_child_that_ends_there(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     uint64_t heard = 0;
     int id = 0;
@@ -396,14 +379,12 @@ static void blocks(blocking *x, int host) {
   hs_away(x->s, host, 0);
 }
 
-static void begins(void *ctx, hs_node *n, int id, ph_number num) {
+static void begins(void *ctx, hs_node *n, int id, ph_number) {
   blocking *x = ctx;
-  (void)num;
   if (id >= KIDS && n->host == 3 && !x->over) blocks(x, n->host);
 }
 
-static void start_functions_may_block(void **state) {
-  (void)state;
+static void start_functions_may_block(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     hs_op o;
     hs *s = hs_world(seed, 4);
@@ -424,15 +405,13 @@ static void start_functions_may_block(void **state) {
   }
 }
 
-static void event(void *ctx, ph_hub *hub, uint32_t type, const uint8_t *data, size_t len) {
+static void event(void *ctx, ph_hub *, uint32_t, const uint8_t *, size_t) {
   hs_node *n = ctx;
   blocking *x = n->s->hooks.ctx;
-  (void)hub, (void)type, (void)data, (void)len;
   if (!x->over) blocks(x, n->host);
 }
 
-static void hooks_may_block(void **state) {
-  (void)state;
+static void hooks_may_block(void **) {
   for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     hs_op o;
     hs *s = hs_world(seed, 4);
@@ -458,8 +437,7 @@ static void hooks_may_block(void **state) {
 
 /* It has just lost its last peer. So it answers the waiting greetings before it finds itself
  * sealed, and then drops the snapshots that it has begun. */
-static void an_observer_meets_nodes_that_have_sealed_it(void **state) {
-  (void)state;
+static void an_observer_meets_nodes_that_have_sealed_it(void **) {
   for (uint64_t seed = 1; seed <= 8; seed++) {
     hs *s = hs_world(seed, 1);
     int observer = hs_observer(s), first = hs_add_alone(s);

@@ -19,9 +19,8 @@ typedef struct reader {
   bool has_ended;
 } reader;
 
-static ssize_t receive(uint8_t *buffer, size_t size, int flags, void *user) {
+static ssize_t receive(uint8_t *buffer, size_t size, int, void *user) {
   reader *r = user;
-  (void)flags;
   ssize_t n = recv(r->fd, buffer, size, 0);
   if (n > 0) r->received += (uint64_t)n;
   r->has_ended = n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);

@@ -244,8 +244,7 @@ static int flush(lua_State *L) {
   return err ? lph_raise(L, err, NULL) : 0;
 }
 
-static int checkpointed(lua_State *L, int status, lua_KContext k) {
-  (void)status;
+static int checkpointed(lua_State *L, int, lua_KContext k) {
   return push_boolean(L, ((const lph_task *)k)->err == 0);
 }
 
@@ -263,8 +262,7 @@ static int checkpoint(lua_State *L) {
   return err == PH_ENOMEM ? lph_raise(L, err, NULL) : push_boolean(L, false);
 }
 
-static int paced(lua_State *L, int status, lua_KContext k) {
-  (void)L, (void)status, (void)k;
+static int paced(lua_State *, int, lua_KContext) {
   return 0;
 }
 

@@ -127,11 +127,10 @@ static int push_body(lua_State *L) {
   return 1;
 }
 
-static int read_again(lua_State *L, int status, lua_KContext k) {
+static int read_again(lua_State *L, int, lua_KContext) {
   lph_ctx *ctx = lph_get(L);
   ph_key key = check_bytes(L, 2);
   ph_bytes *body = NULL;
-  (void)status, (void)k;
   luaL_argcheck(L, ph_is_segment_key(key), 2, "a segment expected");
   lph_task *t = lph_wait_begin(L, ctx);
   const ph_child *c = lph_once_child(L);

@@ -84,10 +84,9 @@ typedef struct transfer {
 } transfer;
 
 /* An error would end all transfers. If the socket cannot be watched, only its own times out. */
-static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *socket_arg) {
+static int on_socket(CURL *, curl_socket_t fd, int what, void *arg, void *) {
   const client *c = arg;
   struct epoll_event e = {.data.fd = fd};
-  (void)easy, (void)socket_arg;
   e.events = (what & CURL_POLL_IN ? EPOLLIN : 0) | (what & CURL_POLL_OUT ? EPOLLOUT : 0);
   if (what == CURL_POLL_REMOVE)
     (void)epoll_ctl(c->epoll, EPOLL_CTL_DEL, fd, NULL);
@@ -96,9 +95,8 @@ static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *so
   return 0;
 }
 
-static int on_timer(CURLM *multi, long ms, void *arg) {
+static int on_timer(CURLM *, long ms, void *arg) {
   struct itimerspec due = {0}; /* all zero stops the timer */
-  (void)multi;
   if (ms >= 0) due.it_value = (struct timespec){ms / 1000, ms % 1000 * 1000000 + 1};
   return timerfd_settime(((const client *)arg)->timer, 0, &due, NULL);
 }
@@ -236,9 +234,9 @@ static long status_of(const transfer *t) {
 }
 
 /* Gets one line at a time. Keeps only the lines of the final response, without its trailers. */
-static size_t on_head(const char *line, size_t size, size_t n, void *arg) {
+static size_t on_head(const char *line, size_t, size_t n, void *arg) {
   transfer *t = arg;
-  (void)size; /* always 1 */
+  /* always 1 */
   t->is_too_large = (t->head_bytes += n) > MAX_HEAD;
   if (t->is_too_large) return 0;
   if (t->has_head || n == 0) return n;
@@ -265,9 +263,8 @@ static size_t on_stream(transfer *t, const char *bytes, size_t n) {
 }
 
 /* Gets the body after it has been decompressed. */
-static size_t on_body(const char *bytes, size_t size, size_t n, void *arg) {
+static size_t on_body(const char *bytes, size_t, size_t n, void *arg) {
   transfer *t = arg;
-  (void)size;
   if (is_streaming(t)) return on_stream(t, bytes, n);
   t->is_too_large = t->is_too_large || n > t->max_size - ph_buf_size(&t->body);
   return t->is_too_large || ph_buf_append(&t->body, bytes, n) ? 0 : n;
@@ -275,9 +272,8 @@ static size_t on_body(const char *bytes, size_t size, size_t n, void *arg) {
 
 /* Is called before each sending. If a kept connection ends without a response, libcurl sends the
  * request again over a new one, whatever its method. */
-static int on_connected(void *arg, char *remote, char *local, int remote_port, int local_port) {
+static int on_connected(void *arg, char *, char *, int, int) {
   transfer *t = arg;
-  (void)remote, (void)local, (void)remote_port, (void)local_port;
   if (t->is_sent && !t->is_repeatable) return CURL_PREREQFUNC_ABORT;
   t->is_sent = true;
   return CURL_PREREQFUNC_OK;
@@ -285,9 +281,8 @@ static int on_connected(void *arg, char *remote, char *local, int remote_port, i
 
 /* Gets each address that libcurl is about to try, so no answer of a name server escapes the check.
  * Programs that the node starts must not inherit the connection. */
-static curl_socket_t open_socket(void *arg, curlsocktype purpose, const struct curl_sockaddr *to) {
+static curl_socket_t open_socket(void *arg, curlsocktype, const struct curl_sockaddr *to) {
   transfer *t = arg;
-  (void)purpose;
   if (!t->allows_link_local && lph_is_link_local(&to->addr)) {
     t->has_refused_address = true;
     return CURL_SOCKET_BAD;

@@ -315,8 +315,7 @@ static int sorted_pairs(lph_ctx *ctx, lua_State *L) {
 /* NEXT: what Lua's own `pairs` returns for a plain table; nil if the former one is another. */
 enum { CONTEXT = 1, FORMER, NEXT };
 
-static int returned(lua_State *L, int status, lua_KContext k) {
-  (void)status, (void)k;
+static int returned(lua_State *L, int, lua_KContext) {
   return lua_gettop(L);
 }
 

@@ -17,17 +17,16 @@ static bool is_link_local(const char *text) {
   return lph_is_link_local((const void *)&ipv6);
 }
 
-static void it_knows_each_form(void **state) {
+static void it_knows_each_form(void **) {
   static const char *const texts[] = {
       "169.254.0.0",        "169.254.255.255",      "fe80::1",       "febf:ffff::1",
       "::ffff:169.254.1.2", "::ffff:0:169.254.1.2", "::169.254.1.2", "64:ff9b::169.254.1.2",
       "2002:a9fe:102::1",   "fd00:ec2::1"};
-  (void)state;
   for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
     if (!is_link_local(texts[i])) fail_msg("%s is allowed", texts[i]);
 }
 
-static void it_allows_their_neighbours(void **state) {
+static void it_allows_their_neighbours(void **) {
   static const char *const texts[] = {"169.253.255.255",
                                       "169.255.0.0",
                                       "254.169.0.1",
@@ -42,7 +41,6 @@ static void it_allows_their_neighbours(void **state) {
                                       "2002:a00:1::1",
                                       "2001:db8::169.254.1.2",
                                       "fd00:ec2:0:1::1"};
-  (void)state;
   for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
     if (is_link_local(texts[i])) fail_msg("%s is refused", texts[i]);
 }

@@ -41,18 +41,15 @@ static void run(const char *test) {
   lua_close(L);
 }
 
-static void it_refuses_an_address_a_name_and_a_redirect(void **state) {
-  (void)state;
+static void it_refuses_an_address_a_name_and_a_redirect(void **) {
   run("direct");
 }
 
-static void it_shares_no_connection_of_a_request_that_allows_them(void **state) {
-  (void)state;
+static void it_shares_no_connection_of_a_request_that_allows_them(void **) {
   run("allowed");
 }
 
-static void it_gives_a_proxy_no_such_address(void **state) {
-  (void)state;
+static void it_gives_a_proxy_no_such_address(void **) {
   run("proxied");
 }
 
