@@ -99,7 +99,7 @@ local function assert_opens_whole(name, size)
   return folder
 end
 
--- A book that cannot merge continues from one side, and thus lacks the order of the other.
+-- A forked book continues from one side, and thus lacks the order of the other.
 local function drop_one_side(orders, book)
   if book.left then orders.right = nil else orders.left = nil end
 end
