@@ -73,6 +73,10 @@ describe("a stored journal from before the rule", function()
   end
 end)
 
+it("a stored journal of version 5 finishes", function()
+  assert.is_true(finishes_case("version_5", switching_off(nil)))
+end)
+
 describe("a new run", function()
   local BODY = 'send "a" sleep(3 * MINUTE) send "b"'
   local NEWEST = 0
