@@ -37,10 +37,12 @@ bool ph__awaits_leases(const ph_hub *h) {
 }
 
 /* A member announces its view, and so whether it is partitioned, before it enters this one. That of
- * a sealed member may be outdated. */
+ * a sealed member may be outdated. A guest's `join` may name only this node. */
 static bool has_member_with_quorum(const ph_hub *h) {
-  PH_EACH(const ph_member, m, &h->members.all, all)
-    if (m->phase == PH_INCLUDED && !ph__left_out(m) && !ph__partitioned(m)) return true;
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    bool is_witness = m->phase == PH_INCLUDED && !ph__left_out(m) && !ph__is_guest(m);
+    if (is_witness && !ph__partitioned(m)) return true;
+  }
   return false;
 }
 

@@ -118,9 +118,11 @@ static size_t lost(dynamic_quorum *s, ph_hub *h) {
   return n;
 }
 
+/* Guests have no vote, so they keep no leaver in the roster. */
 static size_t count_staying(const ph_hub *h) {
-  size_t staying = !h->self.leaving;
-  PH_EACH(const ph_member, m, &h->members.all, all) staying += ph__runs_hub(m) && !m->leaving;
+  size_t staying = !h->self.leaving && !ph__is_guest(&h->self);
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    staying += ph__runs_hub(m) && !m->leaving && !ph__is_guest(m);
   return staying;
 }
 

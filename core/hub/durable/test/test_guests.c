@@ -101,6 +101,22 @@ static void a_node_that_has_got_its_vote_beside_0_10_keeps_it(void **) {
   sc_free(s);
 }
 
+static const char DYNAMIC[] = "dynamic_quorum quorum_size=51 forget_leavers=true";
+
+static void a_guest_keeps_no_leaver_in_the_roster(void **) {
+  sc *s = sc_apart(3, DYNAMIC, SC_ALWAYS);
+  s->seeds = "12";
+  sc_crash(s, "0");
+  sc_heal(s);
+  sc_await_view(s, "12");
+  sc_start(s, 1);
+  start_without_storage(s, "0");
+  sc_leave(s, "2");
+  sc_count_to(s, 1, 0, 1);
+  assert_only_server_keeps_states(s, 1);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_server_goes_on_after_a_guest_has_crashed),
@@ -108,6 +124,7 @@ int main(void) {
       cmocka_unit_test(guests_take_nothing_from_a_server_that_restarts),
       cmocka_unit_test(a_guest_that_holds_a_register_claims_without_a_vote),
       cmocka_unit_test(a_node_that_has_got_its_vote_beside_0_10_keeps_it),
+      cmocka_unit_test(a_guest_keeps_no_leaver_in_the_roster),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
