@@ -55,10 +55,6 @@ bool ph__has_found_cluster(ph_hub *h) {
   return false;
 }
 
-bool ph__lacks_cluster(const ph_hub *h) {
-  return h->quorum.startup == PH_STARTUP_SEEKS || h->quorum.startup == PH_STARTUP_LACKS;
-}
-
 /* Asks the strategy. A node that has yet to start does not know its `join` list, so a quorum proves
  * nothing until then. */
 static bool ask_strategy(ph_hub *h) {

@@ -67,7 +67,6 @@ bool ph__awaits_leases(const ph_hub *h); /* for those of other nodes to arrive, 
  * these are none, so the hub would be a quorum of one behind any partition. True once it has met a
  * member with a quorum, or a majority of itself and the targets of `join`. */
 bool ph__has_found_cluster(ph_hub *h);
-bool ph__lacks_cluster(const ph_hub *h); /* the last answer of that was false */
 [[nodiscard]] int ph__partition_node(ph_hub *h, ph_member *m, bool up);
 void ph__partition_again(ph_hub *h, ph_member *m);
 /* May children run, as far as the strategy says that one of the host's consults? */
