@@ -32,8 +32,9 @@ local VALUE = "a boolean, a finite number or UTF-8 text of up to 255 bytes witho
 local LIST = 'a list of conditions without holes expected, as in { { "price", "<", below, optional = true } }'
 local COMPARISON = '{ FIELD, OPERATOR, VALUE } expected, with the operator "=", ">=" or "<"'
 local NAME = "the name of a field must be an identifier"
-local EMPTY = "an empty list would match every actor; if that is meant, leave where out"
-local MISSING = "the value is nil; if the query is to go without this condition then, add optional = true"
+local EMPTY = "an empty list would match every actor; if it is a map whose values are nil, write " ..
+  '{ { FIELD, "=", value } }. To match every actor, leave where out'
+local MISSING = "the value is nil; to drop the condition in that case, add optional = true"
 local SURPLUS = "one value expected; put a call that has several results in parentheses"
 
 -- ---- Maps
