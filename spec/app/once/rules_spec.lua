@@ -242,7 +242,7 @@ describe("exactly_once", function()
   end)
 
   rule("9: suspends a callback that fails after a call, and completes it after a fix", {
-    ["no suspension"] = { "failure", "is_abandoned or journal.has_effect(self) or", "" },
+    ["no suspension"] = { "failure", "is_abandoned or journal.has_effect(self, refusal ~= nil) or", "" },
   }, function()
     local c <close> = start(function(code)
       function code.pay(state)
@@ -311,8 +311,9 @@ describe("exactly_once", function()
   rule("10: lets a call wait for earlier casts to its target, and no other cast leave before the commit", {
     ["casts after the call"] = { "effects.actions", "if run.cast_targets then", "if false then" },
     ["casts to others before it"] =
-      { "effects.actions", "local casts = run.cast_targets[address]", "local casts = run.casts" },
-    ["casts again in a replay"] = { "effects.actions", "if not entry.sent then", "if true then" },
+      { "effects.casts", "local queued = run.cast_targets[address]", "local queued = run.casts" },
+    ["casts again in a replay"] =
+      { "effects.actions", "if not entry.sent or entry.is_early then", "entry.sent = nil if true then" },
   }, function()
     local c <close> = start(function(code)
       function code.send()
