@@ -19,6 +19,7 @@ describe("support: os_process", function()
     p:write(("x"):rep(4000000))
     p:close_stdin()
     assert.equal("4000000", p:line())
+    assert.same({ code = 0 }, p:wait())
   end)
 
   it("stops, continues and kills", function()
