@@ -1,8 +1,8 @@
 /* Durable children: no state that a caller was told is lost with one node.
  *
  * Each child counts what it hears, and answers calls with that count. A count that is too low
- * shows that something is lost, also after a cut. A crash may take a told count
- * along only if there was a fault shortly before: then the last two nodes may have gone together.
+ * shows a loss, also after a network partition. A crash may lose an acknowledged count
+ * only if there was a fault shortly before: then the last two nodes may have gone together.
  * Under a quorum strategy, a state is copied again only once the quorum and a majority are back.
  *
  * When both sides of a partition have started a child, the start that stays must include the counts
