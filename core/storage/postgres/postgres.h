@@ -15,6 +15,14 @@ enum { LPH_PG_FORMAT = 4, LPH_PG_OLDEST = 14, LPH_PG_WHY = PH_DB_WHY, LPH_PG_COL
 
 #define LPH_PG_HAS_HUB "the database has a hub of this id already"
 
+/* Every long operation begins with this statement, which takes a snapshot. Older servers lack some
+ * of the settings. `is_local` is SQL: whether they return at the end of the transaction. */
+#define LPH_PG_LIFT_TIMEOUTS(is_local)                                                             \
+  "select set_config(name, '0', " is_local                                                         \
+  ") from pg_settings where name in ('statement_timeout', "                                        \
+  "'lock_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')"
+#define LPH_PG_WITHOUT_TIMEOUTS LPH_PG_LIFT_TIMEOUTS("true") ";"
+
 typedef struct lph_pg {
   ph_env env;
   char *target; /* the connection string */

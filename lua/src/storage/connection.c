@@ -222,5 +222,7 @@ void lph_open_connection(lph_ctx *ctx, lua_State *L) {
       {"send", connection_send},   {"receive", connection_receive}, {"backend", connection_backend},
       {"close", connection_close}, {"__gc", connection_close},      {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
+  lua_pushliteral(L, LPH_PG_LIFT_TIMEOUTS("$1::bool"));
+  lua_setfield(L, -2, "LIFT_TIMEOUTS");
   lph_new_class(ctx, L, CONNECTION, methods);
 }

@@ -48,7 +48,7 @@ static int fail(import *x, int err, const char *why) {
 }
 
 static const char CLOSE_CRASHED_SESSIONS[] =
-    "begin; set local statement_timeout = 0; select phub.await_silent_sessions(); commit";
+    "begin;" LPH_PG_WITHOUT_TIMEOUTS "select phub.await_silent_sessions(); commit";
 
 static int begin(import *x) {
   bool is_new = false;
@@ -56,7 +56,7 @@ static int begin(import *x) {
   x->pg.is_patient = x->has_begun = true;
   if (!err) err = lph_pg_set_up(&x->pg);
   if (!err) err = lph_pg_command(&x->pg, CLOSE_CRASHED_SESSIONS);
-  if (!err) err = lph_pg_command(&x->pg, "begin");
+  if (!err) err = lph_pg_command(&x->pg, "begin;" LPH_PG_WITHOUT_TIMEOUTS);
   if (!err) err = lph_pg_unmark(&x->pg, (ph_key){x->hub, x->hub_len});
   if (!err) err = lph_pg_attach(&x->pg, (ph_key){x->hub, x->hub_len}, &is_new);
   if (err) return fail(x, err, x->pg.why);

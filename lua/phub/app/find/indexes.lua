@@ -21,9 +21,7 @@ local UNDER_WAY = [[
 select pid from pg_stat_progress_create_index where datname = current_database() and relid = 'phub.fields'::regclass]]
 -- A concurrent build runs outside a transaction, so it needs settings of the session. Behind a pooler, which announces
 -- a process id of its own, those would reach other clients.
-local LIFT_TIMEOUTS = [[
-select set_config(name, '0', false) from pg_settings
-where name in ('statement_timeout', 'lock_timeout', 'transaction_timeout') and pg_backend_pid() = $1::int]]
+local LIFT_TIMEOUTS = core.LIFT_TIMEOUTS .. " and pg_backend_pid() = $2::int"
 
 --- FNV-1a. PostgreSQL cuts names at 63 bytes, so an index is named by a hash of its definition.
 ---@param text string
@@ -42,7 +40,7 @@ local function build(drops)
   local function run(...) return assert(database:run({ { ... } }, math.huge)) end
   local function drop(name) run("drop index concurrently if exists phub." .. name) end
   run("select phub.verify($1::bigint, $2::bigint)", tostring(hub), tostring(place))
-  run(LIFT_TIMEOUTS, tostring(database.handle:backend()))
+  run(LIFT_TIMEOUTS, "false", tostring(database.handle:backend()))
   if run(UNDER_WAY)[1] then error(core.error("busy", "an index is being built already: try again later")) end
   local prefix, is_valid, is_declared, report = ("find_%x_"):format(hub), {}, {}, {}
   local existing = run(EXISTING, prefix)
