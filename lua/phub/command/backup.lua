@@ -17,7 +17,8 @@ local function show(result, summary, prints_json)
   if prints_json then
     out.json { hub = summary.hub, file = result.file, bytes = summary.bytes, children = summary.children,
       states = summary.states, warnings = summary.warnings, missing = summary.gaps,
-      unreachable = result.unreachable[1] and result.unreachable, time = timestamp.utc(summary.time) }
+      unreachable = result.unreachable[1] and result.unreachable, kept = result.older,
+      time = timestamp.utc(summary.time) }
   else
     out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, result.file,
       summary.children, summary.states, backup_session.size(summary.bytes))))
@@ -31,6 +32,10 @@ local function report(result, prints_json)
   if result.unreachable[1] then
     local nodes = table.concat(result.unreachable, ", ")
     out.complain("the backup lacks any hub that runs only on these unreachable nodes: " .. nodes)
+  end
+  if result.older then
+    local hubs = table.concat(result.older.hubs, ", ")
+    out.complain(("this backup lacks hub %s, so the previous one is kept as %s"):format(hubs, result.older.file))
   end
   for _, summary in ipairs(result.hubs) do
     local hub = result.hubs[2] and summary.hub

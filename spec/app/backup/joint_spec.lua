@@ -82,9 +82,25 @@ describe("a joint backup", function()
     site:kill(3)
     eventually(function() return #site.nodes[1]:sees() == 1 end, MS)
     local text, out = succeed({ "backup", file, "--json" }, site:env())
-    assert.not_matches("lonely", text)
+    assert.not_matches('"hub":"lonely"', text)
     assert.matches("lacks any hub that runs only on these unreachable nodes: " .. site.nodes[3].name, text, 1, true)
     assert.same({ site.nodes[3].name }, dkjson.decode(out).unreachable)
+  end)
+
+  it("keeps the file that it replaces if only that one has a hub", function()
+    local site <close> = serve()
+    local folder = file:match "^(.*)/"
+    for _ = 1, 2 do assert.not_matches("is kept", (succeed({ "backup", file }, site:env()))) end
+    local whole = folders.read(file)
+    site.nodes[1]:eval_within(MS, [[ assert(phub.stop "grid") ]])
+    local text, out = succeed({ "backup", file, "--json" }, site:env())
+    local kept = dkjson.decode(out).kept
+    assert.same({ "grid" }, kept.hubs)
+    assert.matches("backup%.phub%.2%d+T%d+Z$", kept.file)
+    assert.matches("lacks hub grid, so the previous one is kept as " .. kept.file, text, 1, true)
+    assert.not_matches("is kept", (succeed({ "backup", file }, site:env())))
+    assert.equal(2, #folders.names(folder))
+    assert.equal(whole, folders.read(kept.file))
   end)
 
   it("does not take the first hub of a starting node for all", function()
@@ -205,6 +221,41 @@ describe("a joint backup", function()
         return ok, err
       end ]]
     assert.matches("hub grid is backed up", (succeed({ "backup", file }, site:env())))
+  end)
+
+  it("runs without the timeouts of the database's role, as a restore does", function()
+    local NAMES = "'statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout'"
+    local function new_strict_database()
+      local url, name = new_database()
+      postgres:sql(([[select format('alter database %s set %%s = 540000', name) from pg_settings
+        where name in (%s) \gexec]]):format(name, NAMES))
+      return url, name
+    end
+    local url = new_strict_database()
+    local site <close> = serve { grid = url, actors = url }
+    site.nodes[1]:eval([[
+      local steps = require "phub.backup.node.postgres".steps
+      local begin_backup, query = steps.begin_backup, ...
+      _G.timeouts = {}
+      function steps.begin_backup(session)
+        local counts, err = begin_backup(session)
+        table.insert(timeouts, assert(session.resource:run(query))[1][1])
+        return counts, err
+      end ]], ("select max(setting) from pg_settings where name in (%s)"):format(NAMES))
+    succeed({ "backup", folders.new() .. "/joint.phub" }, site:env())
+    succeed({ "backup", file, "--hub", "grid" }, site:env())
+    assert.same({ "0", "0", "0" }, site.nodes[1]:eval "return timeouts")
+    local target, name = new_strict_database()
+    succeed({ "backup", file .. "2", "--hub", "actors" }, site:env())
+    succeed { "restore", file .. "2", "--storage", target }
+    postgres:sql(([[
+      create table public.seen (setting text);
+      create function note() returns trigger language plpgsql as $$ begin
+        insert into public.seen select setting from pg_settings where name in (%s);
+        return null; end $$;
+      create trigger noted before insert on phub.hub execute function note()]]):format(NAMES), name)
+    succeed { "restore", file, "--storage", target }
+    assert.equal("0", postgres:sql("select max(setting) from public.seen", name))
   end)
 
   describe("whose restore is interrupted", function()

@@ -354,9 +354,11 @@ function backup_file.skim(path) return with_reader(path, skip_entries) end
 ---@param path string
 ---@return string[]?
 ---@return string? problem
+---@return integer? time  of the backup, in seconds since 1970
 function backup_file.hubs(path)
   local first, problem = with_reader(path, read_first_block)
-  return first and (first.hubs or { first.hub }), problem
+  if not first then return nil, problem end
+  return first.hubs or { first.hub }, nil, first.time
 end
 
 --- Checks the whole file in constant memory. It may hold only differences.
