@@ -82,6 +82,22 @@ describe("phub each", function()
     assert.equal("1\n", phub(0, "find", "user", "--count"))
   end)
 
+  it("reads ids from lists as they come from Windows, and refuses such a line as an argument", function()
+    for _, name in ipairs { "bob", "cy", "dan" } do phub(0, "call", "user:" .. name, "set", "free") end
+    assert.matches("control character", phub(2, "each", "user:bob\r", "--yes", "--delete", "--erase"))
+    assert.matches("the list is empty", phub(2, "each", "-", "--yes", "--delete"))
+    folders.write(dir .. "/mixed.txt", "user:bob\nusers:bob\n")
+    assert.matches("of the type user expected", phub(2, "each", dir .. "/mixed.txt", "--yes", "--delete"))
+    folders.write(dir .. "/ids.txt", "\xEF\xBB\xBFuser:bob\r\n\r\nuser:cy \r\n")
+    local piped = gateway.phub({ "each", dir .. "/ids.txt", "-", "user:cy", "--yes", "--delete", "--erase" },
+      { env = { PHUB_NODE = node.name } })
+    piped:write "user:dan\r\n"
+    piped:close_stdin()
+    assert.equal(0, piped:wait(2 * gateway.MS).code, piped.errors)
+    assert.matches("3 of 3 actors erased", piped.out)
+    assert.equal("1\n", phub(0, "find", "user", "--count"))
+  end)
+
   it("erases the suspended task that is all that a deleted actor has left", function()
     phub(0, "call", "user:bob", "ship", "Quincelane")
     local task = await("_task%S+", "ps", "--suspended")

@@ -99,7 +99,7 @@ describe("after a mistake", function()
     local function restore(input, code, ...)
       return select(2, pipe(input, code, "restore", archive, "--time", before, "--yes", "--only", ...))
     end
-    assert.matches("no actor to restore", restore("", 1, "-"))
+    assert.matches("the list is empty", restore("", 1, "-"))
     assert.matches("line 2", restore("user:gone\ngone\n", 1, "-"))
     assert.matches("add %-%-replace", restore(all, 1, "-"))
     assert.equal("no_actor", call("gone", "get"))

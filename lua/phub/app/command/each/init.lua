@@ -10,6 +10,7 @@ local jobs = require "phub.app.command.each.job"
 local link = require "phub.command.base.link"
 local lists = require "phub.app.command.each.list"
 local method = require "phub.app.command.base.method"
+local named_actors = require "phub.app.command.base.named_actors"
 local out = require "phub.command.base.print"
 local repeats = require "phub.app.command.each.repeats"
 local selection = require "phub.app.command.each.selection"
@@ -25,14 +26,24 @@ local function concurrency_of(given)
   return count and count >= 1 and count <= MAX_CONCURRENCY and count or nil
 end
 
+local function is_condition(word) return word:find "^[%a_][%w_]*[=<][^=]" or word:find "^[%a_][%w_]*>=." end
+
+--- Sets `given.type`, and `given.ids` unless the first word is a type.
 ---@param given table
 ---@return string?
-local function check_ids(given)
-  local type_name = actor_ids.type_of(given[1])
-  for _, word in ipairs(type_name and given or {}) do
-    if actor_ids.type_of(word) ~= type_name then
-      return ("%s: another id of the type %s expected, since ids go with no condition"):format(word, type_name)
-    end
+local function read_selection(given)
+  given.type = named_actors.as_type(given[1])
+  if given.type then return nil end
+  for _, word in ipairs(given) do
+    if is_condition(word) then return word .. ": a condition follows a type, and ids go with no condition" end
+  end
+  local named, problem = named_actors.read(given, { will_ask = not given.yes })
+  if not named then return problem end
+  if next(named.types) then return next(named.types) .. ": a type does not go with ids" end
+  given.ids = named.ids
+  given.type = actor_ids.type_of(named.ids[1])
+  for _, id in ipairs(named.ids) do
+    if actor_ids.type_of(id) ~= given.type then return ("%s: an id of the type %s expected"):format(id, given.type) end
   end
 end
 
@@ -49,13 +60,12 @@ local function check(given)
   local objection = given.file and check_file_name(given.file)
   if objection then return ("--file %s: %s"):format(given.file, objection) end
   if given.file and core.real_path(given.file) then return given.file .. " exists: continue it with --resume" end
-  return check_ids(given)
+  return read_selection(given)
 end
 
 -- Lua ignores a surplus argument, so a misplaced condition would call more actors than were meant.
 local function check_argument(word)
-  local is_condition = word:find "^[%a_][%w_]*[=<][^=]" or word:find "^[%a_][%w_]*>=."
-  if not is_condition then return nil end
+  if not is_condition(word) then return nil end
   return word .. " looks like a condition: put it before --call, or after -- if it is an argument"
 end
 
@@ -152,15 +162,14 @@ end
 ---@return integer? code  of a failure
 local function select_actors(session, list)
   local given = session.given
-  local type_name = actor_ids.type_of(given[1])
-  if type_name then
-    local failure = selection.fill_by_ids(session, type_name, given, list)
+  if given.ids then
+    local failure = selection.fill_by_ids(session, given.type, given.ids, list)
     return failure and command.failed(failure)
   end
   local words = { table.unpack(given, 2) }
   local where, problem = conditions.parse(words)
   if problem then return command.misused(problem) end
-  local plan, err = require "phub.app.find.query".plan(given[1], { where = where, select = {} })
+  local plan, err = require "phub.app.find.query".plan(given.type, { where = where, select = {} })
   if not plan then return command.misused(assert(err).message) end
   local failure = selection.fill(session, plan, words, list)
   return failure and command.failed(failure)
@@ -200,11 +209,11 @@ return {
 Shows how many actors match, and asks. It creates no actor, and deletes none that was created after the listing.
   phub each customer plan=trial --call extend 14
   phub each customer tenant=acme --delete
-With ids, it acts on just these actors, and --erase also reaches one that is deleted already.
-  phub each customer:ann --delete --erase
+With ids, or a LIST of them (- for standard input), it acts on just these, and --erase also reaches deleted ones.
+  phub each customer:ann leavers.txt --delete --erase
 The ids and the progress are saved in a file. For 24 hours, --resume continues from it without a second effect, and
 repeats the calls that have raised an error. Until then, the same line is refused while that run is unfinished.]],
-  arguments = "(TYPE [FIELD=VALUE ...] | ID...) (--call METHOD [ARG...] | --delete [--erase])",
+  arguments = "(TYPE [FIELD=VALUE ...] | (ID | LIST)...) (--call METHOD [ARG...] | --delete [--erase])",
   most = math.maxinteger,
   check = check,
   asks = true,
@@ -221,8 +230,7 @@ repeats the calls that have raised an error. Until then, the same line is refuse
     timeout = bulk.TIMEOUT,
   },
   run = function(given, node)
-    local type_name = given[1] and given[1]:match "^[^:]*"
-    local problem = given.call and method.check_words(node, type_name, given.call[1], { table.unpack(given.call, 2) })
+    local problem = given.call and method.check_words(node, given.type, given.call[1], { table.unpack(given.call, 2) })
     if problem then return command.misused(problem) end
     local err = bulk.keep_to_cluster(given, node)
     if err then return command.failed(err) end

@@ -16,7 +16,8 @@ local UNFINISHED = "the same line has begun a run at %s, which is unfinished; no
 ---@param given table
 ---@return string
 function repeats.digest_of(given)
-  local selection = table.move(given, 1, #given, 1, {})
+  local words = given.ids or given
+  local selection = table.move(words, 1, #words, 1, {})
   table.sort(selection)
   local text = table.concat(selection, "\0") .. "\0\0" .. table.concat(given.call, "\0")
   return core.hex_encode(core.digest("sha256", text):sub(1, 16))

@@ -5,9 +5,9 @@ local command = require "phub.command"
 local core = require "phub.core"
 local entries = require "phub.backup.format.entries"
 local image = require "phub.app.actor.image"
+local named_actors = require "phub.app.command.base.named_actors"
 local out = require "phub.command.base.print"
 local points = require "phub.command.base.points"
-local read_wanted = require "phub.app.command.restore.wanted"
 local restored = require "phub.app.actor.timers.restored"
 local sorted_keys = require "phub.internal.sorted_keys"
 local sources = require "phub.backup.client.source"
@@ -150,7 +150,7 @@ end
 ---@field examples string[]
 
 ---@class phub.restore.plan
----@field wanted phub.restore.wanted
+---@field wanted phub.command.named_actors
 ---@field actors phub.restore.actor[]  only these stay in memory
 ---@field is_found table<string, true>  the wanted ids and types that the backup has
 ---@field is_declared table<string, true>  types
@@ -245,7 +245,7 @@ end
 
 --- Prints each obstacle. Raises if a temporary file fails.
 ---@param given table
----@param wanted phub.restore.wanted
+---@param wanted phub.command.named_actors
 ---@param source phub.backup.sorted
 ---@param ms number
 ---@return phub.restore.plan
@@ -380,7 +380,7 @@ end
 
 ---@param given table
 ---@param request phub.backup.request
----@param wanted phub.restore.wanted
+---@param wanted phub.command.named_actors
 ---@return integer  the exit code
 local function run(given, request, wanted)
   local ms = assert(bulk.timeout_of(given))
@@ -409,7 +409,10 @@ end
 ---@return integer  the exit code
 return function(given)
   local request = points.request(given)
-  local wanted, problem = read_wanted(given)
-  if not wanted then return refuse(problem) end
+  local wanted, problem = named_actors.read(given.only, { skips = "created", will_ask = not given.yes })
+  if not wanted then return refuse("--only " .. problem) end
+  local created = wanted.skipped
+  if created > 0 then bulk.note(("leaving alone %s listed as created"):format(bulk.counted(created, "actor"))) end
+  if not wanted.ids[1] and not next(wanted.types) then return refuse "--only: the list has no actor to restore" end
   return require "phub".run(function() return run(given, request, wanted) end)
 end
