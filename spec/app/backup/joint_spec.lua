@@ -243,19 +243,20 @@ describe("a joint backup", function()
         return counts, err
       end ]], ("select max(setting) from pg_settings where name in (%s)"):format(NAMES))
     succeed({ "backup", folders.new() .. "/joint.phub" }, site:env())
-    succeed({ "backup", file, "--hub", "grid" }, site:env())
+    succeed({ "backup", file, "--hub", "actors" }, site:env())
     assert.same({ "0", "0", "0" }, site.nodes[1]:eval "return timeouts")
     local target, name = new_strict_database()
-    succeed({ "backup", file .. "2", "--hub", "actors" }, site:env())
+    succeed({ "backup", file .. "2", "--hub", "grid" }, site:env())
     succeed { "restore", file .. "2", "--storage", target }
     postgres:sql(([[
       create table public.seen (setting text);
       create function note() returns trigger language plpgsql as $$ begin
         insert into public.seen select setting from pg_settings where name in (%s);
         return null; end $$;
-      create trigger noted before insert on phub.hub execute function note()]]):format(NAMES), name)
+      create trigger noted before insert on phub.child execute function note()]]):format(NAMES), name)
     succeed { "restore", file, "--storage", target }
-    assert.equal("0", postgres:sql("select max(setting) from public.seen", name))
+    -- The function that writes has a lock_timeout of its own.
+    assert.equal("0 2000", postgres:sql("select string_agg(distinct setting, ' ') from public.seen", name))
   end)
 
   describe("whose restore is interrupted", function()
