@@ -106,7 +106,9 @@ typedef enum ph_db_kind {
   /* Rows ID: a page of the free children with due <= m, in the order of (due, id), after (n, id).
    */
   PH_DB_DUE,
-  PH_DB_LIST, /* rows ID: a page of all children, in the order of their ids, after this id */
+  /* Rows ID: a page of all children, in the order of their ids, after this id. n > 0: at most n
+   * children and about 4 MB, and a row CHILD follows each row ID. */
+  PH_DB_LIST,
   /* Rows ID: the stopped static children whose last list is below version n. x: that version */
   PH_DB_STOPS,
   PH_DB_TOKEN,   /* a row ID, if there is such a child. x: the token of its start, or -1 for none */

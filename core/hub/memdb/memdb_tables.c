@@ -523,6 +523,18 @@ static bool is_selected(const call *c, const entry *e, const ph_db_op *op) {
          (e->due > op->n || (e->due == op->n && has_later_id));
 }
 
+enum { LIST_BYTES = 4 << 20 };
+
+static void list_children(call *c, const ph_db_row *ids, size_t count, size_t most) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < count && i < most && bytes < LIST_BYTES; i++) {
+    const entry *e = find(c, ids[i].a);
+    emit(c, ids[i]);
+    read_child(c, &(ph_db_op){.kind = PH_DB_FIND, .id = ids[i].a});
+    bytes += key_of(e->spec).n + key_of(e->meta).n;
+  }
+}
+
 static void read_ids(call *c, const ph_db_op *op) {
   ph_db_row *rows = must(ph_alloc(c->t->env, (ph_index_count(&c->t->by_id) + 1) * sizeof *rows));
   size_t count = 0;
@@ -530,8 +542,11 @@ static void read_ids(call *c, const ph_db_op *op) {
     if (is_selected(c, e, op))
       rows[count++] = (ph_db_row){.kind = PH_DB_ID, .x = e->due, .a = key_of(e->id)};
   qsort(rows, count, sizeof *rows, op->kind == PH_DB_LIST ? by_id : by_due);
-  for (size_t i = 0; i < count && (i < PH_DB_PAGE || op->kind == PH_DB_MARKS); i++)
-    emit(c, rows[i]);
+  if (op->kind == PH_DB_LIST && op->n > 0)
+    list_children(c, rows, count, (size_t)op->n);
+  else
+    for (size_t i = 0; i < count && (i < PH_DB_PAGE || op->kind == PH_DB_MARKS); i++)
+      emit(c, rows[i]);
   ph_free(c->t->env, rows);
 }
 

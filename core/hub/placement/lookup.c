@@ -1,5 +1,7 @@
 /* Reads of the registry for those outside: which children live, and where. */
+#include "hub/host/listing.h"
 #include "hub/internal.h"
+#include "hub/registry/sorted.h"
 
 ph_row *ph_hub_find(ph_hub *h, const char *id, size_t len) {
   ph_spot *s = ph__spot_find(h, id, len);
@@ -242,6 +244,16 @@ bool ph_hub_next(ph_hub *h, ph_index_iter *it, ph_looked *out) {
   while ((s = ph_index_next(&h->registry.rows, it)))
     if (look(h, s, out)) return true;
   return false;
+}
+
+bool ph_hub_has_met(const ph_hub *h) {
+  return h->view.settled;
+}
+
+int ph_hub_walk(ph_hub *h, ph_key after, bool (*visit)(void *ctx, const ph_row *r), void *ctx) {
+  int err = ph__sorted_build(h);
+  if (!err) ph__sorted_walk(h, after, visit, ctx);
+  return err;
 }
 
 ph_row *ph_hub_next_on(ph_hub *h, const ph_nodeent *node, ph_row *prev, ph_pid *pid) {

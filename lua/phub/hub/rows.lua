@@ -5,6 +5,7 @@ local rows = {}
 
 local KIND, X, Z, A, B = 2, 3, 5, 6, 7 -- the fields of a row in core/hub/host/database.h
 local CHILD, STATE, KEYED = 1, 2, 3
+local STOPPED = -1 -- a value of the column `due`
 local PAGE, FIND_MS = 1000, 2000
 
 ---@param hub phub.hub_or_id
@@ -21,20 +22,47 @@ local function await(future, err, ms)
 end
 
 ---@param hub phub.hub_or_id
----@param what "find"|"load"|"list"|"token"
+---@param what "find"|"load"|"list"|"token"|"sessions"
 ---@param id string
 ---@param ms number
 ---@param extent? "bare"|"timers"|"all"  the records of a load; by default the timers
+---@param count? integer  of a list that has specs and metadata
 ---@return any[][]?, phub.error?
-local function read(hub, what, id, ms, extent)
-  local future, err = core.database_read(hub, what, id, extent)
+local function read(hub, what, id, ms, extent, count)
+  local future, err = core.database_read(hub, what, id, extent, count)
   return await(future, err, ms)
+end
+
+--- As `read`, with an error that names the database if the time is over.
+---@return any[][]?, phub.error?
+local function read_in_time(...)
+  local found, err = read(...)
+  if err and err.code == "timeout" then err = core.error("storage_failed", "the database does not answer") end
+  return found, err
 end
 
 ---@class phub.rows.child
 ---@field spec table  without its id
+---@field metadata phub.metadata
 ---@field sleeps boolean
+---@field is_stopped boolean  its holder has yet to delete the row
 ---@field wakes? integer  when a timer wakes the sleeper, as os.time
+---@field id string
+
+---@param id string
+---@param row any[]  of the kind CHILD
+---@return phub.rows.child
+local function child_of(id, row)
+  local sleeps = row[Z] == 0 and row[X] > 0
+  return {
+    id = id,
+    spec = core.from_bytes(row[A]) or {},
+    metadata = row[B] ~= "" and core.from_bytes(row[B]) or {},
+    sleeps = sleeps,
+    is_stopped = row[X] == STOPPED,
+    wakes = sleeps and row[X] ~= math.maxinteger and row[X] // 1000 or nil,
+  }
+end
 
 --- What the child's row says. nil without an error: there is no such row. Wakes nobody.
 ---@param hub phub.hub_or_id
@@ -43,13 +71,38 @@ end
 ---@return phub.rows.child?, phub.error?
 function rows.find(hub, id, ms)
   if not rows.exist(hub) then return nil end
-  local found, err = read(hub, "find", id, ms or FIND_MS)
-  if err and err.code == "timeout" then err = core.error("storage_failed", "the database does not answer") end
+  local found, err = read_in_time(hub, "find", id, ms or FIND_MS)
   local row = found and found[1]
   if not row then return nil, err end
-  local sleeps = row[Z] == 0 and row[X] > 0
-  local wakes = sleeps and row[X] ~= math.maxinteger and row[X] // 1000 or nil
-  return { spec = core.from_bytes(row[A]) or {}, sleeps = sleeps, wakes = wakes }
+  return child_of(id, row)
+end
+
+--- Up to `count` children whose ids follow `after`, in order. Only an empty list is the end. Wakes nobody.
+---@param hub phub.hub_or_id
+---@param after string
+---@param count integer
+---@param ms number
+---@return phub.rows.child[]?, phub.error?
+function rows.children(hub, after, count, ms)
+  local found, err = read_in_time(hub, "list", after, ms, nil, count)
+  if not found then return nil, err end
+  local children = {}
+  for i = 1, #found, 2 do table.insert(children, child_of(found[i][A], found[i + 1])) end
+  return children
+end
+
+--- True if a hub on that node has a session, and so may hold rows.
+---@param hub phub.hub_or_id
+---@param node string
+---@param ms number
+---@return boolean?, phub.error?
+function rows.has_session(hub, node, ms)
+  local found, err = read_in_time(hub, "sessions", "", ms)
+  if not found then return nil, err end
+  for _, row in ipairs(found) do
+    if row[A] == node then return true end
+  end
+  return false
 end
 
 --- Identifies the start that has created the child's row. nil without an error: there is no such row.

@@ -6,7 +6,6 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
-local readiness = require "phub.hub.readiness"
 local rows = require "phub.hub.rows"
 
 local states = {}
@@ -43,26 +42,13 @@ local function left(deadline) return math.max(deadline - core.now(), 0) end
 ---@return boolean  the node has done nothing, and is not the child's holder now
 local function is_busy(err) return err ~= nil and (err.code == "busy" or err.code == "no_child") end
 
---- A node that has just started is about to get its quorum, and waits for that. Any other fails at once.
----@param hub_id string
----@param deadline number
----@return phub.error?
-local function await_quorum(hub_id, deadline)
-  while core.is_partitioned(hub_id) do
-    if left(deadline) == 0 or not readiness.is_starting() then
-      return core.error("partitioned", "the hub has no quorum here")
-    end
-    core.sleep(POLL_MS)
-  end
-end
-
 --- The nodes to ask. If no node holds the child, its arbiter may take it.
 ---@param hub_id string
 ---@param id string
 ---@param deadline number
 ---@return string[]?, phub.error?
 local function nodes_for(hub_id, id, deadline)
-  local problem = await_quorum(hub_id, deadline)
+  local problem = existence.await_quorum(hub_id, deadline)
   if problem then return nil, problem end
   local holder = core.child_holder(hub_id, id, 1)
   if holder then return { holder } end
@@ -101,7 +87,7 @@ function states.ids(hub_id, part)
   local nodes, err = core.nodes(hub_id)
   if not nodes then return nil, err end
   local deadline = core.now() + PAGE_MS
-  err = await_quorum(hub_id, deadline)
+  err = existence.await_quorum(hub_id, deadline)
   if err then return nil, err end
   local missed = table.concat(existence.missed(hub_id), ", ")
   if missed ~= "" then return nil, core.error("timeout", "children wait for " .. missed .. ": see phub status") end

@@ -5,6 +5,7 @@
 #include "hubs/conversion.h"
 #include "hubs/hubs.h"
 #include "hubs/in_memory.h"
+#include "hubs/selection.h"
 #include "proc/supervisor.h"
 #include "process/sleep.h"
 #include "storage/backup.h"
@@ -304,6 +305,7 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_read_open(ctx, L);
   lph_setfuncs(ctx, L, lph_list_functions);
   lph_setfuncs(ctx, L, lph_page_functions);
+  lph_setfuncs(ctx, L, lph_selection_functions);
   lph_setfuncs(ctx, L, lph_move_functions);
   lph_setfuncs(ctx, L, lph_msg_functions);
   lph_setfuncs(ctx, L, lph_strategy_functions);

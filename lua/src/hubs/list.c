@@ -1,13 +1,18 @@
-/* What a hub knows of many children: this node's registry, no network but for surveys.
+/* What a hub knows of many children: this node's registry, no network but for surveys. A lookup
+ * that has to wait is passed to selection.lua.
  *
  * Lists are made in pieces, between which the hub may change: so they go through the registry part
  * by part. Only where few children are wanted, which the hub finds by an index, are these noted
  * first, all at once. */
 #include <string.h>
 
+#include "hub/host/database.h"
+#include "hub/host/listing.h"
 #include "hub/host/news.h"
 #include "hubs/hubs.h"
+#include "hubs/selection.h"
 #include "preempt/pieces.h"
+#include "process/lsched.h"
 #include "process/outbox.h"
 #include "values/keys.h"
 
@@ -75,6 +80,22 @@ void lph_list_open(lua_State *L) {
 static int scope(lua_State *L, int arg, const char *def) {
   static const char *const names[] = {"global", "local", NULL};
   return luaL_checkoption(L, arg, def, names);
+}
+
+/* The registry of a hub that has not met its cluster lacks the children of other nodes. */
+static bool awaits_meeting(lua_State *L, const lph_hub *hub) {
+  return hub && !ph_hub_has_met(hub->h) && lph_can_wait(L, hub->ctx);
+}
+
+static int call_after_meeting(lua_State *L, const char *lookup) {
+  lua_pushstring(L, lookup);
+  lua_insert(L, 1);
+  return lph_selection_call(L, "after_meeting");
+}
+
+/* Sleepers in a database are in no registry. */
+static bool reads_database(lua_State *L, const lph_hub *hub) {
+  return ph_hub_has_database(hub->h) && lph_can_wait(L, hub->ctx);
 }
 
 /* ---- Noting ---------------------------------------------------------------------------------- */
@@ -260,6 +281,7 @@ static int process_list(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_hub *hub = lph_hub_arg(L, ctx, 1);
   bool local = scope(L, 2, "global") == 1;
+  if (!local && awaits_meeting(L, hub)) return call_after_meeting(L, "process_list");
   if (!hub || !local) return list_all(L, hub, add_instances, false);
   return list_on(L, hub, ph_sys_node_at(lph_sys(ctx), PH_SELF), false, add_pid);
 }
@@ -272,6 +294,8 @@ static int tag_query(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   luaL_checktype(L, 2, LUA_TSTRING);
   if (!hub) return lph_no_hub(L);
+  if (reads_database(L, hub)) return lph_selection_call(L, "tag_query");
+  if (awaits_meeting(L, hub)) return call_after_meeting(L, "tag_query");
   listing *l = listing_new(L, hub, add_part, add_instances);
   const char *tag = l->tag = lua_tolstring(L, L_ARG, &l->tag_len);
   l->wants = has_tag;
@@ -307,6 +331,8 @@ static int metadata_query(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   luaL_argexpected(L, lph_is_key(L, 2, lua_type(L, 2)), 2, "string, number, boolean or pid");
   if (!hub) return lph_no_hub(L);
+  if (reads_database(L, hub)) return lph_selection_call(L, "metadata_query");
+  if (awaits_meeting(L, hub)) return call_after_meeting(L, "metadata_query");
   listing *l = listing_new(L, hub, add_part, add_metadata_value);
   l->wants = has_metadata;
   return make_list(L, l);
@@ -342,11 +368,15 @@ static void add_plain(lua_State *L, listing *l, const ph_row *r, const lph_insta
 }
 
 static int registry_dump(lua_State *L) {
-  return list_all(L, lph_hub_arg(L, lph_get(L), 1), add_whole, true);
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  if (awaits_meeting(L, hub)) return call_after_meeting(L, "registry_dump");
+  return list_all(L, hub, add_whole, true);
 }
 
 static int process_registry(lua_State *L) {
-  return list_all(L, lph_hub_arg(L, lph_get(L), 1), add_plain, true);
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  if (awaits_meeting(L, hub)) return call_after_meeting(L, "process_registry");
+  return list_all(L, hub, add_plain, true);
 }
 
 /* ---- The children of one node ---------------------------------------------------------------- */

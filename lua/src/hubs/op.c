@@ -4,6 +4,7 @@
 #include "hub/host/once.h"
 #include "hubs/hubs.h"
 #include "hubs/result.h"
+#include "hubs/selection.h"
 #include "preempt/pieces.h"
 #include "process/once.h"
 #include "process/outbox.h"
@@ -663,21 +664,21 @@ static int read_id(lua_State *L, call *c, size_t i) {
   return 0;
 }
 
-static int stop(lua_State *L, bool single) {
+static int stop(lua_State *L, bool single, bool may_be_empty) {
   size_t n = 1, len;
   lph_hub *hub = lph_hub_arg(L, lph_get(L), A_HUB);
   if (single) (void)lph_id_arg(L, A_WHAT, &len);
   check_types(L, !single);
   if (!hub) return lph_no_hub(L);
   int err = single ? 0 : lph_list_length(L, A_WHAT, &n);
-  if (err) return lph_error(L, err, NULL);
+  if (err && !(err == PH_ENOCHILDREN && may_be_empty)) return lph_error(L, err, NULL);
   call *c = call_begin(L, hub, single ? ONE_STOP : STOPS, PH_OP_STOP, n);
   if (c->ctx->cur->proc) c->ctx->cur->proc->sent_stops = true;
   return call_run(L, c, PH_OP_STOP, read_id);
 }
 
 static int stop_child_now(lua_State *L) {
-  return stop(L, true);
+  return stop(L, true, false);
 }
 
 static int stop_child(lua_State *L) {
@@ -685,17 +686,37 @@ static int stop_child(lua_State *L) {
 }
 
 static int stop_children_now(lua_State *L) {
-  return stop(L, false);
+  return stop(L, false, false);
+}
+
+/* A list of ids has an item 1, and the keys of a selector are names. */
+static bool is_selector(lua_State *L, int idx) {
+  if (!lua_istable(L, idx) || lua_rawlen(L, idx) > 0) return false;
+  lua_pushnil(L);
+  if (!lua_next(L, idx)) return false;
+  bool has_name = lua_type(L, -2) == LUA_TSTRING;
+  lua_pop(L, 2);
+  return has_name;
 }
 
 static int stop_children(lua_State *L) {
-  return request(L, "stop_children", stop_children_now);
+  if (!is_selector(L, A_WHAT)) return request(L, "stop_children", stop_children_now);
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), A_HUB);
+  check_types(L, true);
+  return hub ? lph_selection_call(L, "stop_children") : lph_no_hub(L);
 }
 
-const luaL_Reg lph_op_functions[] = {{"watch_starts", watch_starts},
-                                     {"start_child", start_child},
-                                     {"start_children", start_children},
-                                     {"stop_child", stop_child},
-                                     {"stop_children", stop_children},
-                                     {"prepare_spec", prepare_spec},
-                                     {NULL, NULL}};
+static int stop_selected_now(lua_State *L) {
+  return stop(L, false, true);
+}
+
+/* stop_selected(hub, ids, options): as stop_children, but the list may be empty */
+static int stop_selected(lua_State *L) {
+  return request(L, "stop_children", stop_selected_now);
+}
+
+const luaL_Reg lph_op_functions[] = {
+    {"watch_starts", watch_starts},     {"start_child", start_child},
+    {"start_children", start_children}, {"stop_child", stop_child},
+    {"stop_children", stop_children},   {"stop_selected", stop_selected},
+    {"prepare_spec", prepare_spec},     {NULL, NULL}};

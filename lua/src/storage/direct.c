@@ -45,11 +45,11 @@ static void has_read(ph_hub *h, ph_query *q, int err) {
   ph_free(lph_env(x->ctx), x);
 }
 
-/* database_read(hub, "find"|"load"|"list"|"token", id[, "timers"|"all"|"bare"]) -> a future of the
- * rows, as in hub/host/database.h; or nil, err. */
+/* database_read(hub, "find"|"load"|"list"|"token"|"sessions", id[, "timers"|"all"|"bare"[, n]]) ->
+ * a future of the rows, as in hub/host/database.h; or nil, err. */
 static int database_read(lua_State *L) {
-  static const char *const names[] = {"find", "load", "list", "token", NULL};
-  static const int64_t kinds[] = {PH_DB_FIND, PH_DB_LOAD, PH_DB_LIST, PH_DB_TOKEN};
+  static const char *const names[] = {"find", "load", "list", "token", "sessions", NULL};
+  static const int64_t kinds[] = {PH_DB_FIND, PH_DB_LOAD, PH_DB_LIST, PH_DB_TOKEN, PH_DB_SESSIONS};
   static const char *const extents[] = {
       [PH_DB_TIMERS] = "timers", [PH_DB_ALL_RECORDS] = "all", [PH_DB_BARE] = "bare", NULL};
   lph_ctx *ctx = lph_get(L);
@@ -57,6 +57,7 @@ static int database_read(lua_State *L) {
   int64_t kind = kinds[luaL_checkoption(L, 2, NULL, names)];
   const char *id = luaL_checklstring(L, 3, &n);
   int extent = luaL_checkoption(L, 4, "timers", extents);
+  int64_t count = luaL_optinteger(L, 5, 0);
   uint32_t future = lph_future_new(ctx, L);
   const lph_hub *hub = lph_hub_to(L, ctx, 1);
   int err = !hub                           ? PH_ENOTALIVE
@@ -74,8 +75,9 @@ static int database_read(lua_State *L) {
   x->ctx = ctx;
   x->future = future;
   ph_buf_init(&x->rows, lph_env(ctx));
-  x->query = (ph_query){
-      .op = {.kind = kind, .id = {x->id, n}, .m = extent}, .row = take_row, .done = has_read};
+  x->query = (ph_query){.op = {.kind = kind, .id = {x->id, n}, .n = count, .m = extent},
+                        .row = take_row,
+                        .done = has_read};
   ph_hub_query(hub->h, &x->query);
   return 1;
 }
