@@ -89,7 +89,7 @@ local process = {
   --- Does this process of this node live? Not once it was sent an exit signal that ends it (that one
   --- then has its turn first). Of another node's: `not_supported`.
   ---@type fun(pid: phub.pid): boolean?, phub.error?
-  alive = core.alive,
+  alive = core.program_alive,
   --- The pids of all living processes of this node, in no particular order.
   ---@type fun(): phub.pid[]
   list = core.processes,

@@ -1,6 +1,8 @@
 -- also: thread
 -- The ends of processes: reasons, links, exit signals, monitors.
+local core = require "phub.core"
 local process = require "phub.process"
+local senders = require "phub.internal.senders"
 local SLOWER = require "spec.support.slower"
 local inside = require "spec.support.inside"
 
@@ -394,6 +396,33 @@ describe("process.kill", function()
     assert.is_true(process.alive(pid))
     process.kill(pid, "kill")
     ends(pid)
+  end))
+
+  it("lets the process end in process.alive, but runs nobody in core.alive", inside(function()
+    local pid = process.spawn(process.receive)
+    process.register("victim", pid)
+    local _, ref = process.spawn_monitor(function() end)
+    process.kill(pid, "kill")
+    assert.is_false(core.alive(pid))
+    assert.equal(0, process.info(process.self()).mailbox)
+    assert.is_false(process.alive(pid))
+    assert.is_nil(process.whereis "victim")
+    assert.equal(ref, process.receive(1000)[2])
+  end))
+
+  it("does not break the sweep of senders while other processes add theirs", inside(function()
+    local sender, count = { note_spawn = function() end }, 8
+    for _ = 1, count do
+      process.spawn_monitor(function()
+        for i = 1, 500 do
+          local pid = process.spawn(process.receive)
+          process.kill(pid, "kill")
+          senders.assign(pid, sender)
+          if i % 7 == 0 then process.yield() end
+        end
+      end)
+    end
+    for _ = 1, count do assert.equal("normal", process.receive(10000 * SLOWER)[4]) end
   end))
 
   it("ends a process before it has run", inside(function()

@@ -66,7 +66,7 @@ end
 --- Runs the functions that have not begun, and waits until all have ended.
 ---@param timeout number  ms for all of them together
 function before_stop.run(timeout)
-  local function is_running() return runner ~= nil and core.alive(runner) end
+  local function is_running() return runner ~= nil and core.program_alive(runner) end
   if functions[1] and not is_running() then runner = core.spawn(call_all, timeout) end
   while is_running() do core.sleep(POLL_MS) end
   core.prepare_stop(false)

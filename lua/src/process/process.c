@@ -388,9 +388,19 @@ static int dead(lua_State *L, int, lua_KContext) {
   return 1;
 }
 
-/* Whoever was sent what ends it is dead, and has its turn to end first: who asked finds its name
- * free and has its DOWN, unless that one's <close> variables wait. */
+/* alive(pid) for phub's own code: no other process runs, so a shared table may be traversed. A
+ * process that has been killed is dead, although its <close> variables may not have run yet. */
 static int process_alive(lua_State *L) {
+  ph_pid pid = lph_check_pid(L, 1);
+  if (ph_id_node(pid) != PH_SELF) return not_here(L);
+  const ph_proc *p = ph_proc_find(lph_get(L)->sys, pid);
+  lua_pushboolean(L, p && !p->killed);
+  return 1;
+}
+
+/* process.alive lets a killed process end first. The caller then finds its name free and has its
+ * DOWN, unless that process's <close> variables wait. */
+static int program_alive(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_pid pid = lph_check_pid(L, 1);
   if (ph_id_node(pid) != PH_SELF) return not_here(L);
@@ -399,8 +409,7 @@ static int process_alive(lua_State *L) {
   if (p && p->killed && !p->running && ctx->cur->L == L && lph_can_wait(L, ctx) &&
       !lph_undisturbed(ctx, L))
     return lph_give_way(L, ctx, dead);
-  lua_pushboolean(L, p && !p->killed);
-  return 1;
+  return process_alive(L);
 }
 
 static const char *state_of(lph_ctx *ctx, const ph_proc *p) {
@@ -535,6 +544,7 @@ static const luaL_Reg functions[] = {{"spawn", process_spawn},
                                      {"unregister", process_unregister},
                                      {"whereis", process_whereis},
                                      {"alive", process_alive},
+                                     {"program_alive", program_alive},
                                      {"info", process_info},
                                      {"busy", process_busy},
                                      {"memory", process_memory},

@@ -113,7 +113,7 @@ local function run_on(source, revision, reads, is_slow)
   end))
   local _ <close> = setmetatable(worker, Worker)
   local left = limit
-  while left > 0 and not done:await(left) and core.alive(worker.pid) do
+  while left > 0 and not done:await(left) and core.program_alive(worker.pid) do
     left = worker.reader and worker.reader.began + limit - core.now() or limit
   end
   if worker.reader then
