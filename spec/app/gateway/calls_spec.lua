@@ -206,6 +206,7 @@ describe("a gateway without a secret", function()
   it("serves neither other sites nor proxies", function()
     for _, headers in ipairs {
       { Host = "LOCALHOST:80" }, { Host = "[::1]:1" }, { Origin = "http://127.0.0.1:5173" },
+      { Origin = "https://code.example/library" },
     } do
       is_result(true, node:post("/vault/a/open", nil, headers))
     end

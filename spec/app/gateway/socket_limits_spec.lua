@@ -81,6 +81,47 @@ describe("a socket of gateway.socket", function()
     for _, client in ipairs(clients) do assert.same({ "open", "still" }, { client:receive(), ask(client, "still") }) end
   end)
 
+  describe("whose handshake exceeds the strangers' budget", function()
+    local function begin(node, count, accept)
+      local connections = {}
+      for i = 1, count do connections[i] = websocket.begin(node, nil, ("/own/d%d?accept=%s"):format(i, accept)) end
+      return connections
+    end
+
+    local function count_statuses(connections)
+      local counts = {}
+      for _, connection in ipairs(connections) do
+        local status = connection:response()
+        counts[status] = (counts[status] or 0) + 1
+      end
+      return counts
+    end
+
+    it("waits for its turn, while users pass", function()
+      local node = protocol.node "budgets = { calls = 4 }"
+      local connections = begin(node, 50, "gated")
+      open(node, "x?accept=user", gateway.as "ann")
+      node:post "/gates/accept"
+      assert.same({ [101] = 50 }, count_statuses(connections))
+    end)
+
+    it("waits only within a share of max_connections", function()
+      local node = protocol.node "budgets = { calls = 1 }, max_connections = 32"
+      local connections = begin(node, 20, "gated")
+      eventually(function() return node:metrics():find 'status="503"} 5\n' end, gateway.MS)
+      open(node, "x?accept=user", gateway.as "ann")
+      node:post "/gates/accept"
+      assert.same({ [101] = 15, [503] = 5 }, count_statuses(connections))
+    end)
+
+    it("gets 503 after the timeout", function()
+      local node = protocol.node "budgets = { calls = 1 }, timeout = 500"
+      local counts = count_statuses(begin(node, 10, "hangs"))
+      assert.equal(10, counts[503] + counts[504])
+      assert.equal("still", ask(open(node, "later"), "still"))
+    end)
+  end)
+
   it("closes with 1009 beyond max_body, and with 1013 beyond call_bytes", function()
     local node = protocol.node "max_body = 100000, budgets = { call_bytes = 100000 }"
     assert.equal(1009, (ask(open(node, "ann"), ("x"):rep(100001))))
@@ -92,7 +133,7 @@ describe("a socket of gateway.socket", function()
     assert.same({ "done", "ann ann nil" }, { first:receive(), ask(first, padded("who", 50000)) })
   end)
 
-  it("reads nothing during `message`, so a fast client's input waits at the client", function()
+  it("reads no message during `message`, so a fast client's input waits at the client", function()
     local node = protocol.node()
     local before, client, count = usage(node).heap, open(node, "fast"), 0
     assert.equal("waiting", ask(client, "wait gate"))
@@ -109,13 +150,32 @@ describe("a socket of gateway.socket", function()
     for i = 1, count do assert.equal(i .. " true", client:receive()) end
   end)
 
-  it("closes with 4408 when 4 MiB are unsent, or the user's unsent_bytes", function()
-    for options, most in pairs { [""] = 5 * MIB, ["budgets = { unsent_bytes = 200000 }"] = MIB } do
-      local node = protocol.node(options)
+  it("waits in `send` while 4 MiB are unsent, or the user's unsent_bytes, and closes with 4408 in time", function()
+    for options, most in pairs { [""] = 5 * MIB, [", budgets = { unsent_bytes = 200000 }"] = MIB } do
+      local node = protocol.node("timeout = 3000" .. options)
       local before = usage(node).heap
       open(node, "deaf"):send "flood 60000"
+      assert.is_true(usage(node).heap < before + most)
       assert.equal(4408, ending(node, "deaf").code)
       assert.is_true(usage(node).heap < before + most)
+      assert.is_nil(node.process.errors:match "phub error.*")
+    end
+  end)
+
+  it("sends any amount to a client that reads it, also beyond the user's unsent_bytes", function()
+    for _, options in ipairs { "", "budgets = { unsent_bytes = 1000 }" } do
+      local client = open(protocol.node(options), "reader"):send "pieces 200"
+      uv.sleep(300) -- the buffers fill
+      for i = 1, 200 do assert(("%08d"):format(i):rep(8192) == client:receive(), i) end
+      assert.equal("still", ask(client, "still"))
+    end
+  end)
+
+  it("closes with 4408 at once where `send` cannot wait, or if too much has piled up in its mailbox", function()
+    local node = protocol.node "timeout = 600000"
+    for name, command in pairs { stuck = "unyieldable flood 60000", buried = "pile" } do
+      local _ <close> = open(node, name):send(command)
+      assert.equal(4408, ending(node, name).code)
     end
   end)
 

@@ -62,12 +62,23 @@ describe("gateway.socket", function()
       for _, case in ipairs {
         { 101, "/own/o", "https://site.example" }, { 101, "/own/o", "https://site.example", "Site.example:443" },
         { 101, "/own/o", "http://site.example:81", "site.example:81" }, { 403, "/own/o", "http://site.example:81" },
-        { 403, "/own/o", "https://app.example" }, { 403, "/own/o", "null" }, { 403, "/own/o", "" },
+        { 403, "/own/o", "https://app.example" }, { 403, "/own/o", "null" }, { 403, "/own/o", "file://" },
+        { 403, "/own/o", "chrome-extension://abc" }, { 403, "/own/o", "HTTPS://[::1]:81" },
         { 101, "/picky/o", "https://app.example" }, { 101, "/picky/o", "https://site.example" },
         { 403, "/picky/o", "http://app.example" }, { 403, "/picky/o", "https://app.example.org" },
       } do
         local headers = { Origin = case[3], Host = case[4] or "site.example", ["Sec-WebSocket-Protocol"] = "v1" }
         assert.equal(case[1], status_of(case[2], headers), case[3])
+      end
+      protocol.await_log(node, '/picky/{name} has refused the Origin "http://app.example", [^\n]*Host "site.example"')
+    end)
+
+    it("ignores an Origin that no page can have", function()
+      for _, origin in ipairs {
+        "", "localhost", "localhost:80", "https://code.example/library", "http://code.example/", "ws://other.example",
+        "WSS://other.example:443",
+      } do
+        assert.equal(101, status_of("/own/o", { Origin = origin }), origin)
       end
     end)
   end)
@@ -106,6 +117,30 @@ describe("gateway.socket", function()
       ending(node, name)
       assert.equal(total, (select(2, node:post("/meter/" .. name .. "/total"))))
     end
+  end)
+
+  it("handles all that a client has sent before it hung up, although the answers fail", function()
+    for name, first in pairs { gone = "until_gone", gone_with_queue = "flood 60000" } do
+      local client = open(node, name):send(first, "add_own", "add_own", "add_own")
+      client:write(websocket.frame(websocket.CLOSE, (">I2"):pack(4002))):frame()
+      client:close()
+      assert.equal(4002, ending(node, name).code)
+      assert.equal(3, (select(2, node:post("/meter/" .. name .. "/total"))))
+    end
+  end)
+
+  it("answers the pings that precede the next message while a callback runs", function()
+    local function ping(text) return websocket.frame(websocket.PING, text) end
+    local client = open(node, "pinging")
+    assert.equal("waiting", ask(client, "wait pinged"))
+    client:write(ping "1" .. ping "2" .. websocket.message "next" .. ping "3")
+    assert.same({ { pong = "1" }, { pong = "2" } }, { client:next(), client:next() })
+    node:post "/gates/pinged"
+    local later = {}
+    for i = 1, 3 do later[i] = select(2, client:frame()) end
+    assert.equal("done", table.remove(later, 1))
+    table.sort(later)
+    assert.same({ "3", "next" }, later)
   end)
 
   it("raises for wrong arguments of ws, and stays open", function()

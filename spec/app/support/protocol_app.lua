@@ -82,6 +82,18 @@ function COMMANDS.flood(ws, bytes)
   local text = ("x"):rep(1024):rep(bytes // 1024)
   while ws:send(text) do end
 end
+function COMMANDS.pieces(ws, count)
+  for i = 1, tonumber(count) do assert(ws:send(("%08d"):format(i):rep(8192))) end
+end
+function COMMANDS.unyieldable(ws, text) text:gsub(".+", ws.state.run) end
+function COMMANDS.pile(ws)
+  local ballast = ("x"):rep(1024):rep(1024)
+  for i = 1, 130 do process.send(ws.pid, ballast .. i) end
+  COMMANDS.flood(ws, 60000)
+end
+function COMMANDS.until_gone(ws)
+  while ws:send "there?" do process.sleep(5) end
+end
 function COMMANDS.large(ws, bytes) ws:send(("x"):rep(1024):rep(bytes // 1024)) end
 function COMMANDS.farewell(ws, bytes)
   COMMANDS.large(ws, bytes)
@@ -118,6 +130,10 @@ local ACCEPTS = {
   fails = function() error "the planted bug" end,
   response = function() return { status = 401 } end,
   hangs = COMMANDS.hang,
+  gated = function(request)
+    gate "accept":await()
+    return { sub = request.params.name }
+  end,
 }
 
 local function options(more)

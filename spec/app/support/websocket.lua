@@ -129,15 +129,20 @@ function Client:ask(message)
   return answer
 end
 
---- Sends a handshake. Returns a client if that is accepted, and the status, the body and the headers.
-function websocket.connect(node, headers, path)
+--- Sends a handshake, and returns the connection without waiting for the response.
+function websocket.begin(node, headers, path)
   local all = {
     Upgrade = "websocket", Connection = "Upgrade", ["Sec-WebSocket-Version"] = 13, Authorization = false,
     ["Sec-WebSocket-Key"] = "dGhlIHNhbXBsZSBub25jZQ==", ["Content-Length"] = false,
   }
   for name, value in pairs(headers or {}) do all[name] = value end
-  local connection = node:connect()
-  local status, body, received = connection:send("GET", path or "/_socket", nil, all):response()
+  return node:connect():send("GET", path or "/_socket", nil, all)
+end
+
+--- Sends a handshake. Returns a client if that is accepted, and the status, the body and the headers.
+function websocket.connect(node, headers, path)
+  local connection = websocket.begin(node, headers, path)
+  local status, body, received = connection:response()
   connection.socket:setoption("tcp-nodelay", true)
   return status == 101 and setmetatable({ socket = connection.socket, id = 0 }, Client) or nil, status, body, received
 end

@@ -18,6 +18,17 @@ local now = core.now
 
 local last_valid_host ---@type string?
 
+--- The header Origin in lower case, if a page can have it. The libraries of devices send other texts, such as
+--- "localhost", their home page, or the socket's own address.
+---@param request phub.gateway.request
+---@return string?
+function access.page_origin(request)
+  local origin = (request.headers.origin or ""):lower()
+  local scheme = origin:match "^(%a[%w+.-]*)://[^/]*$"
+  local has_scheme_of_page = scheme ~= nil and scheme ~= "ws" and scheme ~= "wss"
+  if has_scheme_of_page or origin == "null" then return origin end
+end
+
 -- A page of another site can send requests to localhost, or have its own name resolve to 127.0.0.1. A proxy would make
 -- the whole internet local. nginx adds no header by default, but it sends HTTP/1.0 and runs as a user of its own.
 ---@param request phub.gateway.request
@@ -30,8 +41,8 @@ local function sign_of_stranger(request)
     end
   end
   if request.version == "HTTP/1.0" then return "uses HTTP/1.0, as proxies do" end
-  local origin = headers.origin
-  if origin and not is_loopback(origin:lower():match "^https?://(.*)$" or "") then
+  local origin = headers.origin and access.page_origin(request)
+  if origin and not is_loopback(origin:match "^https?://(.*)$" or "") then
     return "comes from another site"
   end
   if not is_loopback(headers.host or "") then return "is not for localhost" end

@@ -30,6 +30,7 @@ local STOP_POLL_MS = 50
 local PAUSES = backoff(1, 100)
 local MIN_QUEUE = overload.MIN_QUEUE
 local OVERLOADED = failure.did_not_run "the service is overloaded"
+local NO_TURN = failure.did_not_run "earlier handshakes have used up this route's budget calls for the whole timeout"
 
 local now = core.now
 local find_slots = Slots.new(FIND_SLOTS, MAX_FINDS) -- of all gateways of this node
@@ -82,6 +83,27 @@ end
 function admission.count_served(lease)
   local flow = lease.flow
   if flow then flow.served = flow.served + 1 end
+end
+
+--- Returns `handshake()` when the budget `calls` of a socket's strangers has room for it. A fleet reconnects all at once, and
+--- its devices are strangers until `accept` has run. Those that wait hold a connection, so they share an account of their own.
+---@generic T
+---@param lease phub.gateway.lease  of the strangers
+---@param timeout number
+---@param handshake fun(): T  its request must end without a further wait, since the next one is admitted then
+---@return T?, phub.gateway.failure?
+function admission.run_handshake(lease, timeout, handshake)
+  local account = lease.account
+  account.handshake_slots = account.handshake_slots or Slots.new(account.budgets.budget.calls, math.huge)
+  local ticket <close> = assert(account.handshake_slots:join())
+  if ticket.turn then
+    local waiting <close> = account.budgets:lease(account.handshake_slots)
+    local denial = waiting.account:check_connections(1)
+    if denial then return nil, denial end
+    waiting:add("streams", 1)
+    if not ticket:await(timeout) then return nil, NO_TURN end
+  end
+  return handshake()
 end
 
 --- Takes the memory of a message for gateway.socket, or refuses. The socket's stream stands for a request in progress.

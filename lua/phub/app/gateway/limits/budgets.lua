@@ -59,6 +59,7 @@ Budgets.__index = Budgets
 ---@field reply_bytes? table<phub.gateway.plan, integer>  for admission.lua, as are the slots
 ---@field read_slots? phub.gateway.slots
 ---@field find_slots? phub.gateway.slots
+---@field handshake_slots? phub.gateway.slots
 ---@field package id any
 ---@field package leases integer
 ---@field package unanswered table<string, integer>  empty for the backends
@@ -83,7 +84,7 @@ for name in pairs(DEFAULTS) do Budgets.RULES[name] = schema.integer(1, 1 << 50) 
 
 local FURTHER_RESOURCES = { "cast_bytes", "key_bytes", "streams", "watches", "unsent_bytes" }
 local MAX_CALL_BYTES, MAX_WATCHED = 256 << 20, 100000
-local MAX_UNSENT_BYTES = 128 << 20 -- for senders that cannot wait
+local MAX_UNSENT_BYTES = 128 << 20 -- for the frames of gateway.socket
 local TURN_SLOTS = 1024 -- accounts are hashed to them. A collision costs a user at most one short pause
 local BACKENDS = {}
 local SEED = core.once_random()
@@ -135,11 +136,24 @@ function Account:is_within_budget(resource)
   return held < self.budgets.budget[resource]
 end
 
---- True if a sender that cannot wait may queue so many more bytes for this account's clients.
+--- True if a socket's callback may queue so many more bytes for this account's clients.
 ---@param bytes integer
 ---@return boolean
 function Account:may_queue(bytes)
   return self.budgets.unsent_bytes + bytes <= MAX_UNSENT_BYTES and self:is_within_budget "unsent_bytes"
+end
+
+--- Refuses so many more connections beyond this account's share of max_connections, or returns nil.
+---@param amount integer
+---@return phub.gateway.failure?
+function Account:check_connections(amount)
+  local all = self.budgets
+  local limit = all.transport.max_connections
+  local own = self.calls + self.streams
+  local denial = check_limit(self, "max_connections", limit, all.calls + all.streams, own, amount)
+  local capacity = denial and all.transport.capacity
+  if capacity and all:is_full() then capacity:note_full() end
+  return denial
 end
 
 --- Refuses a request that needs `amount` more of the resource, or returns nil.
@@ -155,12 +169,7 @@ function Account:check(resource, amount)
   if resource == "call_bytes" then
     return check_limit(self, "on the memory of calls", MAX_CALL_BYTES, all.call_bytes, self.call_bytes, amount)
   elseif resource == "calls" or resource == "streams" then
-    local limit = all.transport.max_connections
-    local own = self.calls + self.streams
-    local denial = check_limit(self, "max_connections", limit, all.calls + all.streams, own, amount)
-    local capacity = denial and all.transport.capacity
-    if capacity and all:is_full() then capacity:note_full() end
-    return denial
+    return self:check_connections(amount)
   elseif resource == "watches" then
     return check_limit(self, "on watched actors", MAX_WATCHED, metrics.watched_actors, self.watches, amount)
   end

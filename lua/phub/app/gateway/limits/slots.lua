@@ -10,7 +10,7 @@ Slots.__index = Slots
 
 ---@class phub.gateway.ticket  a place in the queue, which <close> gives up
 ---@field package slots phub.gateway.slots
----@field package turn? phub.future.object  nil if a slot was free
+---@field turn? phub.future.object  nil if a slot was free
 ---@field private is_closed? true
 local Ticket = {}
 Ticket.__index = Ticket

@@ -11,7 +11,7 @@ local one_way = require "phub.app.gateway.limits.one_way"
 ---@field writes integer  its calls that may have changed an actor
 ---@field sender phub.gateway.sender
 ---@field config phub.gateway.config
----@field private deadline number
+---@field deadline number
 ---@field private jobs? table<phub.async.job, true>  that run
 ---@field private keeper? { pid: phub.pid, [1]?: phub.ref }  with the ref of its wait
 local Attempt = { ending = "its request has reached the gateway's timeout" }

@@ -4,6 +4,8 @@ local core = require "phub.core"
 local frames = require "phub.app.gateway.websocket.frames"
 local schema = require "phub.internal.schema"
 
+local LAST_SHARE = 0.1 -- of the timeout, in which `send` no longer waits, so that the callback can return in time
+
 ---@class phub.gateway.ws
 ---@field user? table  what `accept` has returned; after `true`, the request's user
 ---@field params table<string, string>  the decoded segments that the path names
@@ -17,38 +19,45 @@ Handle.__index = Handle
 --- A method that found `ws` in a variable would send before its commit, and again in each replay.
 ---@param ws phub.gateway.ws
 ---@param name string  of the method
----@return phub.gateway.connection
-local function connection_of(ws, name)
+---@return phub.gateway.socket_attempt
+local function attempt_of(ws, name)
   if getmetatable(ws) ~= Handle then error(("call ws:%s with a colon"):format(name), 3) end
   local attempt = async.scopes[core.self()] --[[@as phub.gateway.socket_attempt?]]
-  if attempt and attempt.ws == ws then return attempt.connection end
+  if attempt and attempt.ws == ws then return attempt end
   error(("ws:%s works only in the callbacks of that socket: send a message to ws.pid instead"):format(name), 3)
 end
 
---- Sends a text message. Does not wait.
----@param text string  UTF-8
----@return boolean  false if the socket has closed
-function Handle:send(text)
-  local connection = connection_of(self, "send")
-  if type(text) ~= "string" then schema.argerror(1, "send", "string", text) end
-  if not utf8.len(text) then error("ws:send: the text is not UTF-8; use send_binary for bytes", 2) end
-  return connection:push(frames.text(text))
+---@param attempt phub.gateway.socket_attempt
+---@param frame string
+---@return boolean
+local function push(attempt, frame)
+  return attempt.connection:push(frame, attempt.ws.pid, attempt.deadline - LAST_SHARE * attempt.config.timeout)
 end
 
---- Sends a binary message. Does not wait.
+--- Sends a text message. Waits only while too much is unsent.
+---@param text string  UTF-8
+---@return boolean  false if the socket has closed, or the client has hung up
+function Handle:send(text)
+  local attempt = attempt_of(self, "send")
+  if type(text) ~= "string" then schema.argerror(1, "send", "string", text) end
+  if not utf8.len(text) then error("ws:send: the text is not UTF-8; use send_binary for bytes", 2) end
+  return push(attempt, frames.text(text))
+end
+
+--- Sends a binary message. Waits only while too much is unsent.
 ---@param bytes string
----@return boolean  false if the socket has closed
+---@return boolean  false if the socket has closed, or the client has hung up
 function Handle:send_binary(bytes)
-  local connection = connection_of(self, "send_binary")
+  local attempt = attempt_of(self, "send_binary")
   if type(bytes) ~= "string" then schema.argerror(1, "send_binary", "string", bytes) end
-  return connection:push(frames.new(frames.BINARY, bytes))
+  return push(attempt, frames.new(frames.BINARY, bytes))
 end
 
 --- Closes the socket after the messages that have been sent. Does not wait.
 ---@param code? integer  1000 (the default) to 1003, 1007 to 1014, or 3000 to 4999
 ---@param reason? string  UTF-8, which is cut to 123 bytes
 function Handle:close(code, reason)
-  local connection = connection_of(self, "close")
+  local connection = attempt_of(self, "close").connection
   local number = code == nil and frames.codes.NORMAL or math.type(code) and math.tointeger(code)
   if not (number and frames.is_close_code(number)) then
     schema.argerror(1, "close", "a code such as 1000, or 3000 to 4999", code)

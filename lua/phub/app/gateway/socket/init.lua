@@ -3,6 +3,8 @@
 --
 --   session.lua  the process that runs the callbacks of one socket
 --   handle.lua   `ws`, through which they use the socket
+local access = require "phub.app.gateway.http.access"
+local admission = require "phub.app.gateway.limits.admission"
 local callable = require "phub.internal.callable"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
@@ -27,6 +29,9 @@ local socket = {}
 
 local DEFAULT_PORTS = { http = ":80", https = ":443" }
 local FOREIGN_ORIGIN = "the header Origin matches neither Host nor the socket's option origins; a proxy must pass Host"
+local REFUSED_ORIGIN = "gateway: the socket %s has refused the Origin %q, which matches neither the Host %q nor its " ..
+  "option origins"
+local SHOWN_BYTES = 100
 
 -- ---- the handshake -------------------------------------------------------------------------------
 
@@ -35,8 +40,8 @@ local FOREIGN_ORIGIN = "the header Origin matches neither Host nor the socket's 
 ---@param origins? string[]
 ---@return boolean
 local function is_allowed_origin(request, origins)
-  if not request.headers.origin then return true end
-  local origin = request.headers.origin:lower()
+  local origin = access.page_origin(request)
+  if not origin then return true end
   local host = (request.headers.host or ""):lower()
   local scheme, site = origin:match "^(https?)://(.+)$"
   if site and (host == site or host == site .. DEFAULT_PORTS[scheme]) then return true end
@@ -46,15 +51,26 @@ local function is_allowed_origin(request, origins)
   return false
 end
 
+--- Neither a device nor a browser shows the response to anybody, so the refusal is logged.
+---@param route phub.gateway.route
+---@param headers table<string, string>
+---@return phub.gateway.response
+local function refuse_origin(route, headers)
+  local origin, host = headers.origin:sub(1, SHOWN_BYTES), (headers.host or ""):sub(1, SHOWN_BYTES)
+  core.log("warn", REFUSED_ORIGIN:format(route.pattern:match "/.*", origin, host))
+  return response.forbidden(FOREIGN_ORIGIN)
+end
+
+---@param route phub.gateway.route
 ---@param request phub.gateway.request
 ---@param options phub.gateway.socket_options
 ---@return phub.gateway.response? refusal
 ---@return string? protocol
-local function negotiate(request, options)
+local function negotiate(route, request, options)
   if request.method ~= "GET" then return response.wrong_method "GET" end
   local refusal = handshake.check(request)
   if refusal then return refusal end
-  if not is_allowed_origin(request, options.origins) then return response.forbidden(FOREIGN_ORIGIN) end
+  if not is_allowed_origin(request, options.origins) then return refuse_origin(route, request.headers) end
   if not options.protocols then return nil end
   for _, protocol in ipairs(options.protocols) do
     if handshake.lists(request, "sec-websocket-protocol", protocol, true) then return nil, protocol end
@@ -74,6 +90,22 @@ local function check_user(user)
   if not is_valid then error(core.error("invalid_token", "the login has expired")) end
 end
 
+--- Like handler.serve, but a stranger waits for a turn. `accept` then gets its whole timeout: with only the rest of it,
+--- every handshake of a long queue would begin too late to succeed.
+---@param route phub.gateway.route
+---@param request phub.gateway.request
+---@param path string[]
+---@param config phub.gateway.config
+---@param accept phub.gateway.handler
+---@return phub.gateway.response
+local function serve_in_turn(route, request, path, config, accept)
+  local function serve() return handler.serve(route, request, path, config, accept) end
+  if request.user or request.is_backend then return serve() end
+  local lease <close> = handler.lease_for(route, request, config)
+  local reply, denial = admission.run_handshake(lease, config.timeout, serve)
+  return reply or handler.without_cors(response.failure(assert(denial)))
+end
+
 --- Runs `accept` as the route's handler.
 ---@param route phub.gateway.route
 ---@param request phub.gateway.request
@@ -83,14 +115,15 @@ end
 ---@return phub.gateway.response? refusal
 local function identify(route, request, path, config)
   local client
-  local reply = handler.serve(route, request, path, config, function(given)
+  local function accept(given)
     local user, refusal = route.handler(given) ---@type any, any
     if not user and errors.is(refusal) then error(refusal) end
     if not user then return refusal or { status = 403 } end
     if user == true then user = given.user else check_user(user) end
     client = { user = user, params = given.params, is_backend = request.is_backend }
     return {}
-  end)
+  end
+  local reply = serve_in_turn(route, request, path, config, accept)
   if client and reply.status == 200 then return client end
   return nil, reply
 end
@@ -102,7 +135,7 @@ end
 ---@param config phub.gateway.config
 ---@return phub.gateway.response
 local function upgrade(options, route, request, path, config)
-  local mistake, protocol = negotiate(request, options)
+  local mistake, protocol = negotiate(route, request, options)
   if mistake then return handler.without_cors(mistake) end
   local client, refusal = identify(route, request, path, config)
   if not client then return assert(refusal) end

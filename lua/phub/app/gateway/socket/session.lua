@@ -1,6 +1,6 @@
 -- One socket of gateway.socket. Its process runs `open`, and then `message` and `info`, one at a time.
 --
--- The connection's reader hands over one message, and waits until that has been handled. So a fast client is held back by TCP.
+-- The connection's reader hands over one message, and the next when that has been handled. So a fast client is held back by TCP.
 -- A kill can end the process at any point, and a killed process cannot wait. So `closed` always gets a process of its own.
 local admission = require "phub.app.gateway.limits.admission"
 local async = require "phub.internal.async"

@@ -3,6 +3,9 @@
 --
 -- Silence is measured from a ping, so a node that has stalled does not blame its clients. A ping can be stuck behind a large
 -- frame, so a client that takes queued bytes also counts as alive.
+--
+-- A failed write ends only the output, since what the client has sent before it hung up can still be read. The socket is
+-- shut down for writing, so that all later writes fail too. The reader closes the connection at the end of the input.
 local core = require "phub.core"
 local frames = require "phub.app.gateway.websocket.frames"
 local idle = require "phub.app.gateway.websocket.idle"
@@ -15,15 +18,15 @@ local CLOSING_MS = 2000       -- for the last frames, and again for the client's
 local FULL_POLL_MS = 20
 local STRANGER_BYTES = 16384  -- all input up to and including the token, with PIECE_BYTES for each piece
 local PIECE_BYTES = 16
-local SMALL_BYTES = 4096      -- such an incomplete message needs no budget
+local SMALL_BYTES = 4096      -- an incomplete message or a waiting sender that holds so much needs no budget
 local PROGRESS_BYTES = 16384  -- a message gets the timeout anew for each of these
-local MAX_UNSENT = 4 << 20    -- beyond which `push` closes the connection
+local MAX_UNSENT = 4 << 20    -- beyond which `push` waits
 local HEARTBEAT, PING = frames.text "{}", frames.new(frames.PING, "")
 local codes = frames.codes
 
 ---@class phub.gateway.socket_handler
 ---@field check_deadline fun(self: any): number  returns the ms until its deadline, and closes the connection after it
----@field await_turn fun(self: any)  returns when the next message may be read
+---@field await_turn fun(self: any)  returns when it can take the next message, or the end of the input
 ---@field on_message fun(self: any, data: string, is_binary: boolean)
 ---@field drain fun(self: any)  the gateway stops
 ---@field stop fun(self: any)  the connection has begun to close
@@ -95,15 +98,19 @@ function Connection:abort()
   self.socket:close()
 end
 
---- Returns the queue to which the frame must be added, unless it has been written or the connection is broken.
+--- Returns the queue to which the frame must be added, unless it has been written or the write has failed.
 ---@private
 ---@param frame string
 ---@return phub.gateway.output?
+---@return true? has_failed
 function Connection:try_write(frame)
   if self.output then return self.output end
   local sent = self.socket.raw:send(frame, 0)
   if sent == #frame then return nil end
-  if not sent then return self:abort() end
+  if not sent then
+    self.socket.raw:shutdown "w"
+    return nil, true
+  end
   local lease = self.state == "open" and self.lease or nil
   self.output = Output.start(self.socket, self, self.timeout, lease, sent)
   return self.output
@@ -124,23 +131,55 @@ function Connection:send(text)
   self:send_frame(self:get_format()(text))
 end
 
---- Does not wait. Nothing else bounds what its caller sends, so it closes the connection of a client that lags too far.
+---@private
+---@param bytes integer
+---@return boolean
+function Connection:must_wait(bytes)
+  if self.state ~= "open" or not self.output then return false end
+  return self.output:is_full(MAX_UNSENT) or not assert(self.lease).account:may_queue(bytes)
+end
+
+--- Waits until the queue has room for so many bytes. Meanwhile the sender holds its text and its frame, and messages for it
+--- pile up. A slow client must not make those grow without a limit, so they count as the memory of a call.
+---@private
+---@param bytes integer
 ---@param frame string
----@return boolean  false if the connection has ended
-function Connection:push(frame)
-  if self.state ~= "open" then return false end
-  local account = assert(self.lease).account
-  local is_too_slow = self.output and (self.output:is_full(MAX_UNSENT) or not account:may_queue(#frame))
-  if is_too_slow then
-    self:close(codes.TOO_SLOW, "the client reads too slowly")
-    return false
+---@param pid phub.pid  whose mailbox is not read meanwhile
+---@param deadline number
+---@return boolean  false if there is no room, and the sender cannot wait any longer
+function Connection:await_room(bytes, frame, pid, deadline)
+  if not self:must_wait(bytes) then return true end
+  if not pcall(core.check_wait) then return false end
+  local has_mail = (core.mailbox_length(pid) or 0) > 0
+  local held = math.max(2 * #frame, has_mail and core.memory(pid, core.modules()) or 0)
+  local lease <close> = assert(self.lease):fork()
+  if held > SMALL_BYTES and lease:take("call_bytes", held) then return false end
+  while self:must_wait(bytes) do
+    local left = deadline - core.now()
+    if left <= 0 then return false end
+    core.sleep(math.min(left, FULL_POLL_MS))
   end
-  local output = self:try_write(frame)
-  if output and account:may_queue(#frame) then
-    output:add(frame)
-  elseif output then -- no close frame can follow a part of a frame
+  return true
+end
+
+--- Sends a frame of the program. Nothing else bounds what that sends, so this waits while the client lags too far, and
+--- closes the connection at the deadline.
+---@param frame string
+---@param pid phub.pid  of the socket's process
+---@param deadline number
+---@return boolean  false if the output has ended
+function Connection:push(frame, pid, deadline)
+  local has_room = self:await_room(#frame, frame, pid, deadline)
+  if not has_room then self:close(codes.TOO_SLOW, "the client reads too slowly") end
+  if self.state ~= "open" then return false end
+  local output, has_failed = self:try_write(frame)
+  if not output then return not has_failed end
+  -- Without a queue, a frame is tried whatever other sockets hold. Its rest must then be queued, even beyond a limit.
+  local is_beyond_limit = not assert(self.lease).account:may_queue(#frame)
+  output:add(frame)
+  if is_beyond_limit and not self:await_room(0, frame, pid, deadline) then
     self.close_code = codes.TOO_SLOW
-    self:abort()
+    self:abort() -- a close frame would have to wait for that rest
   end
   return self.state == "open"
 end
@@ -151,17 +190,17 @@ end
 function Connection:write(frame)
   if self.state ~= "open" then return false end
   self.sent_at = core.now()
-  local output = self:try_write(frame)
+  local output, has_failed = self:try_write(frame)
   if output then return output:add_and_wait(frame) end
-  return self.state == "open"
+  return not has_failed
 end
 
 function Connection:on_progress() self.heard_at, self.pinged_at = core.now(), nil end
 
----@param is_written boolean
-function Connection:on_output_end(is_written)
+---@param is_abandoned boolean
+function Connection:on_output_end(is_abandoned)
   self.output = nil
-  if not is_written then self:abort() end
+  if is_abandoned then self:abort() end
 end
 
 --- Sends a close frame after the frames that wait. Does not wait.
@@ -203,17 +242,17 @@ function Connection:release(assembly)
   if self.lease and frames.memory_of(assembly) > SMALL_BYTES then self.lease:take("call_bytes", 0) end
 end
 
---- Reads one piece of a frame, and handles what it completes.
+--- Handles a piece of a frame and what it completes, or the end of the input.
 ---@private
----@return boolean  whether there may be more input
-function Connection:read()
-  if self.state ~= "open" then return false end -- it has closed during the wait for a turn
-  local piece, opcode, is_final, missing, has_more = self.reader:read(self.socket.raw:getfd())
-  if not piece then
-    if opcode == "ended" then self:abort() end
-    if opcode == "invalid" then self:close(codes.PROTOCOL_ERROR, "the frame is malformed or not masked") end
-    return false
-  end
+---@param piece? string
+---@param opcode integer|"ended"|"invalid"
+---@param is_final boolean
+---@param missing integer
+function Connection:handle(piece, opcode, is_final, missing)
+  if self.state ~= "open" then return end -- it has closed during the wait for a turn
+  if opcode == "ended" then return self:abort() end
+  if not piece then return self:close(codes.PROTOCOL_ERROR, "the frame is malformed or not masked") end
+  ---@cast opcode integer
   self:on_progress()
   local assembly = self.assembly or frames.assembly(self.takes_binary)
   local bytes_before = assembly.bytes
@@ -231,6 +270,20 @@ function Connection:read()
     if kind == frames.PING then self:send_frame(frames.new(frames.PONG, payload --[[@as string]])) end
     if kind == frames.CLOSE then self:close(frames.closing_code(payload --[[@as string]])) end
     self:hold(assembly)
+  end
+end
+
+--- Reads one piece. Only pings and pongs pass a busy handler: at any other piece the reader stops, and TCP holds the client back.
+---@private
+---@return boolean  whether there may be more input
+function Connection:read()
+  local piece, opcode, is_final, missing, has_more = self.reader:read(self.socket.raw:getfd())
+  if opcode == "wait" then return false end
+  if opcode ~= frames.PING and opcode ~= frames.PONG then self.handler:await_turn() end
+  if self.lease then
+    turns.run(self.lease.account, self.handle, self, piece, opcode, is_final, missing)
+  else
+    self:handle(piece, opcode, is_final, missing)
   end
   return has_more
 end
@@ -261,13 +314,9 @@ end
 ---@private
 function Connection:serve()
   local _ <close> = self
-  self.handler:await_turn()
   while self.state == "open" do
-    local is_full, has_input = self.output ~= nil and self.output:is_full(), false
-    if not is_full then
-      if self.lease then has_input = turns.run(self.lease.account, self.read, self) else has_input = self:read() end
-    end
-    self.handler:await_turn()
+    local is_full = self.output ~= nil and self.output:is_full()
+    local has_input = not is_full and self:read()
     local ms = self:keep_time()
     if is_full then
       core.sleep(FULL_POLL_MS)

@@ -8,7 +8,7 @@ local FULL_BYTES = 64 << 10
 
 ---@class phub.gateway.output_owner
 ---@field on_progress fun(self: any)  the client has taken bytes that had to wait
----@field on_output_end fun(self: any, is_written: boolean)
+---@field on_output_end fun(self: any, is_abandoned: boolean)  true if frames are left although the client may be there
 
 ---@class phub.gateway.output
 ---@field private socket phub.httpd.socket
@@ -20,6 +20,7 @@ local FULL_BYTES = 64 << 10
 ---@field private first integer
 ---@field private last integer
 ---@field private bytes integer
+---@field private has_failed? boolean  the system has refused a write
 local Output = {}
 Output.__index = Output
 
@@ -40,6 +41,7 @@ function Output:write(frame, sent)
       self.owner:on_progress()
     end
   end
+  self.has_failed = sent == nil
   return sent ~= nil
 end
 
@@ -69,7 +71,8 @@ end
 
 function Output:__close()
   if self.lease then self.lease:close() end
-  self.owner:on_output_end(self.first > self.last)
+  if self.has_failed then self.socket.raw:shutdown "w" end
+  self.owner:on_output_end(self.first <= self.last and not self.has_failed)
   for _, waiter in next, self.waiters do waiter:resolve(false) end
 end
 
