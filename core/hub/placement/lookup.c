@@ -246,8 +246,9 @@ bool ph_hub_next(ph_hub *h, ph_index_iter *it, ph_looked *out) {
   return false;
 }
 
+/* A hub that has stalled meets its members again, but keeps its registry meanwhile. */
 bool ph_hub_has_met(const ph_hub *h) {
-  return h->view.settled;
+  return h->view.settled || h->stats.has_agreed;
 }
 
 int ph_hub_walk(ph_hub *h, ph_key after, bool (*visit)(void *ctx, const ph_row *r), void *ctx) {
