@@ -2,8 +2,11 @@ local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.base.print"
 local processes = require "phub.command.processes"
+local selected = require "phub.command.selected"
 
 local MEMORY_MS, STORED_MS = 30000, 120000
+local CLUSTER_MS = 2000 -- afterwards the list is shown as incomplete
+local OTHER_LISTS = { "busy", "large", "queued", "processes", "memory", "stored", "suspended", "cause" }
 
 -- There may be a million children. So a line is made of three strings, of which its part of the answer has two in
 -- common, and lines are sorted as text, which needs no function of Lua's. A part is { ids, place }. The field
@@ -134,32 +137,55 @@ local function run_measured(by, filter, given, node)
   return code_of(all.silent, given)
 end
 
+---@param given table
+---@return string? problem
+local function check(given)
+  for _, option in ipairs(OTHER_LISTS) do
+    if given[option] and (given.meta or given.prefix) then return "--meta and --prefix do not apply to --" .. option end
+  end
+  return (select(2, selected.selector_of(given)))
+end
+
+--- The parts of the list and its gaps, as `selected.list` returns them. Only a selector is worth a scan of the database.
+local function list(filter, given, node)
+  if given.tag or given.meta or given.prefix then
+    local parts, gaps = selected.list(given, node, CLUSTER_MS)
+    local needs_older_question = not parts and gaps.code == "not_supported" and not (given.meta or given.prefix)
+    if not needs_older_question then return parts, gaps end
+  end
+  local parts = {}
+  local ok, err = node:ask({ "children", filter }, nil, function(...) parts[#parts + 1] = { ... } end)
+  if not ok then return nil, err end
+  return parts, {}
+end
+
 return {
   summary = "lists the children and their nodes, or all processes",
   notes = "For a child that is not running, the reason is shown instead of a node. Use `phub why` for details.",
+  check = check,
   asks = true,
-  options = {
+  options = selected.with_options("list only", {
     hub = { value = "ID", help = "list only the children of this hub" },
-    node = { value = "NAME", help = "list only the children on this node" },
-    tag = { value = "TAG", help = "list only the children with this tag in their metadata" },
     busy = { help = "list the 20 children in the cluster that currently use the most CPU time" },
     large = { help = "list the 20 children in the cluster that use the most memory" },
     queued = { help = "list the 20 children in the cluster with the most unread messages" },
     processes = { help = "list all processes instead of the children, also with --busy, --large or --queued" },
     memory = { help = "break each node's memory down by actor type" },
     stored = { help = "list the 20 children that take the most disk space, with their replies and rows" },
-  },
+  }),
   run = function(given, node)
-    local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
+    local filter = { hub = given.hub, node = given.node, tag = given.tag }
     if command.refuse_node(given.node) then return command.WRONG_USE end
     if given.processes or given.queued then return processes.show(given, node) end
     if given.stored then return run_stored(given, node) end
     if given.memory then return run_memory(given, node) end
     if given.busy and given.large then return command.misused "--busy or --large expected, not both" end
     if given.busy or given.large then return run_measured(given.busy and "busy" or "memory", filter, given, node) end
-    local ok, err = node:ask({ "children", filter }, nil, function(...) parts[#parts + 1] = { ... } end)
-    if not ok then return command.failed(err) end
+    local parts, gaps = list(filter, given, node)
+    if not parts then return command.failed(gaps) end
     command.extension.refine_children(parts, filter, given, node)
     if given.json then show_json(parts) else show_text(parts) end
+    for _, gap in ipairs(gaps) do out.complain(("the list of hub %s may be incomplete: %s"):format(gap.hub, gap)) end
+    return gaps[1] and command.NO
   end,
 }

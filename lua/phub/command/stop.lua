@@ -1,8 +1,10 @@
 local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
 local out = require "phub.command.base.print"
+local selected = require "phub.command.selected"
 
 local WAIT_MS, READ_MS = 10000, 2000
+local STOP = { question = "stop", participle = "stopped", concurrency = bulk.CONCURRENCY }
 
 --- A plain child may have saved with process.save. One whose state cannot be read may have one too.
 ---@param given table
@@ -19,18 +21,39 @@ local function may_have_state(given, node)
   return not is_absent
 end
 
+---@param given table
+---@param node phub.command.link
+---@return integer?
+local function stop_selected(given, node)
+  local selects_all = given.prefix == "" and not (given.tag or given.meta or given.node)
+  if selects_all and given.yes then -- a shell makes that of a variable that is not set
+    return command.misused "an empty --prefix selects all children: confirm that in a terminal, without --yes"
+  end
+  local selection, code = selected.choose(given, node)
+  if not selection then return code end
+  if selection.hub then
+    local risk = ("this stops %s of hub %s, and deletes any saved state"):format(selected.counted(#selection.ids),
+      selection.hub)
+    if not bulk.get_consent(given, node, risk, "Go ahead?") then return command.NO end
+  end
+  return selected.apply(given, node, selection, STOP)
+end
+
 return {
   summary = "stops a child and deletes its saved state",
   notes = "If the child has a saved state, the command asks in a terminal, and elsewhere needs --yes.\n" ..
-    "To keep the state, use phub restart instead.",
-  arguments = "ID",
-  least = 1,
+    "To keep the state, use phub restart instead.\n" ..
+    "With --tag, --meta, --node or --prefix in place of the ID, it stops all children that match, and always asks.",
+  arguments = "[ID]",
+  most = 1,
+  check = selected.check,
   asks = true,
-  options = {
+  options = selected.with_options("stop", {
     hub = { value = "ID", help = "the child's hub, if several hubs have a child with this id" },
     yes = bulk.YES,
-  },
+  }),
   run = function(given, node)
+    if not given[1] then return stop_selected(given, node) end
     local durable, problem = may_have_state(given, node)
     if problem then return command.failed(problem) end
     local risk = ("a stop deletes the saved state of %s, which phub restart keeps"):format(given[1])
