@@ -225,7 +225,8 @@ describe("validation:", function()
     end
     for _, case in ipairs {
       { "an empty list", {}, "no_children" },
-      { "no list", { a = "v" }, "children_not_list" },
+      { "no list", { "v", a = "v" }, "children_not_list" },
+      { "no selector", { a = "v" }, "invalid_argument" },
       { "a number in the list", { "v", 1 }, "children_not_list", index = 2 },
       { "a function in the list", { fn }, "children_not_list", index = 1 },
     } do

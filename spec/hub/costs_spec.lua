@@ -145,3 +145,26 @@ describe("the sources of a program", function()
     assert.is_table(found["@" .. folder .. "/dice.lua"])
   end)
 end)
+
+describe("a page of children by prefix", function()
+  it("costs the same among twenty times as many", function()
+    phub.run(function()
+      local hubs = {}
+      for _, count in ipairs { 500, 10000 } do
+        hubs[count] = assert(phub.start_link { hub_id = "h" .. count })
+        local specs = {}
+        for i = 1, count do specs[i] = require "spec.support.children".spec(("%05d"):format(i)) end
+        assert(hubs[count]:start_children(specs, { awaitable = true, timeout = 60000 }):await():format())
+        assert(hubs[count]:children { prefix = "none" }) -- sorts the ids
+      end
+      local ratio, ratios = cost_ratio(function(count)
+        local began = os.clock()
+        local page = hubs[count]:children({ prefix = ("%03d"):format(count // 100 - 1) }, { limit = 100 })
+        assert(#page == 100)
+        return os.clock() - began
+      end, 500, 10000)
+      for _, hub in pairs(hubs) do hub:stop() end
+      assert.is_true(ratio < 3, ratios)
+    end)
+  end)
+end)

@@ -222,6 +222,20 @@ local function examples(connect)
       assert.same({ "1001" }, b:read { kind, "1000" })
     end
   end)
+
+  it("lists so many children with their specs and metadata, but no more than about 4 MB", function()
+    local function list(after, count)
+      local found = {}
+      for _, row in ipairs(exchange(db, READ, b.id, b.batch, { { LIST, after, n = count } })) do
+        if row[6] ~= "" then table.insert(found, row[6] .. row[7]:sub(1, 4)) end
+      end
+      return found
+    end
+    for _, id in ipairs { "a", "b", "c", "d" } do a:write { CREATE, id, n = 1, a = id .. " spec ", b = "meta" } end
+    assert.same({ "b spec meta", "c spec meta", "b", "c" }, list("a", 2))
+    for _, id in ipairs { "x", "y", "z" } do a:write { CREATE, id, n = 1, a = "big ", b = id:rep(3 << 20) } end
+    assert.same({ "big xxxx", "big yyyy", "x", "y" }, list("d", 10))
+  end)
 end
 
 local function pick(list) return list[math.random(#list)] end
@@ -289,6 +303,7 @@ describe("the database of a hub", function()
         local reads = { { SESSIONS }, { MARKS }, { LIST, pick(IDS) }, { DUE, pick(IDS), n = pick { -1, 0 }, m = 5 } }
         reads[#reads + 1] = { STOPS, n = math.random(4) }
         reads[#reads + 1] = { TOKEN, pick(IDS) }
+        reads[#reads + 1] = { LIST, pick { "", "a", "c" }, n = math.random(3) }
         for _, id in ipairs(IDS) do reads[#reads + 1] = { LOAD, id, m = math.random(0, 2) } end
         both(READ, all[i].id, all[i].batch, reads)
       end

@@ -7,7 +7,7 @@ local state_json = require "phub.command.state.json"
 
 local CREATE, STOP, CLAIM, PROPOSE, SAVE, RECORD, RELEASE, DELETE, CLOSE, FIELDS = 1, 3, 4, 5, 6, 7, 9, 10, 12, 15
 local ABANDON, RESPEC, UNLIST, SET_UPTIME = 2, 8, 11, 18
-local FIND, LOAD, SESSIONS, MARKS, DUE = 20, 21, 22, 23, 24
+local FIND, LOAD, SESSIONS, MARKS, DUE, LIST = 20, 21, 22, 23, 24, 25
 local DONE, BUSY, MARKED, LOCKED = 1, 2, 3, 5
 local SEED = require "spec.support.seed"
 
@@ -86,6 +86,22 @@ describe("the schema phub", function()
       assert.is_true(large < small + 400, ("%d pages instead of %d"):format(large, small)) -- a table has over 700
     end)
   end
+
+  it("reads a page of children at the same cost among ten times as many", function()
+    local function add(first, last)
+      server:sql(([[
+        insert into phub.child (hub, id, owner, spec, meta)
+          select id, i::text::bytea, 0, 'spec', 'meta' from phub.hub, generate_series(%d, %d) i ]]):format(first, last))
+    end
+    local function read() assert.equal(2 * 101, #a:read { LIST, "1005", n = 101 }) end
+    add(100001, 110000)
+    read()
+    local small = pages_of(read)
+    add(110001, 200000)
+    read()
+    local large = pages_of(read)
+    assert.is_true(large <= 2 * small, ("%d pages instead of %d"):format(large, small))
+  end)
 
   it("makes no save pay for the other children's saves while a snapshot is open", function()
     local function save(id) return function() a:write { SAVE, id, a = "s" } end end
