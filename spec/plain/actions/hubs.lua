@@ -4,11 +4,35 @@ local children = require "spec.plain.node.children"
 local draw = require "spec.plain.draw"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
+local report = require "spec.plain.report"
 
 local chance, one, pick = draw.chance, draw.one, draw.pick
 
 local GLOBAL_LIST_MS = 5000
 local DRAIN_GRACE_MS = 5000
+local MEETING_MS = 10000
+local QUERY_MS = 3 * MEETING_MS -- also two reads of a database
+local WAITS = { process_list = MEETING_MS, registry_dump = MEETING_MS, tag_query = QUERY_MS, metadata_query = QUERY_MS }
+
+-- It matches only children that anybody may use.
+local function draw_selector()
+  local selector = { prefix = pick("c", program.id()), tag = pick("s", nil) }
+  selector.node = chance(0.3) and one(program.plan.names) or nil
+  return selector
+end
+
+local function list_pages(hub, selector)
+  local options, last = { limit = pick(1, 3, nil), timeout = draw.ms() }, ""
+  repeat
+    local page = calls.make("phub.children", nil, hub.id, selector, options) or {}
+    for _, child in ipairs(page) do
+      local is_wanted = child.id:find(selector.prefix, 1, true) == 1 and (not selector.tag or child.metadata.tag == "s")
+      if not is_wanted or child.id <= last then report.fail("a page has %s after %q", child.id, last) end
+      last = child.id
+    end
+    options.after = page.next
+  until not page.next
+end
 
 -- A request of a durable child first waits for that child's commit, without a limit.
 local function may_await_commit(place)
@@ -24,6 +48,15 @@ return {
     calls.request("phub.start_children", children.place(hub, ids, options), hub.id, specs)
   end },
   { name = "stop", run = function() calls.request("phub.stop_children", {}, program.hub().id, program.ids()) end },
+  { name = "select", run = function() list_pages(program.hub(), pick(draw_selector(), { prefix = "" })) end },
+  { name = "stop_selected", run = function()
+    local options = { awaitable = chance(0.5), timeout = draw.ms() }
+    calls.make("phub.stop_children", nil, program.hub().id, draw_selector(), options)
+  end },
+  { name = "restart_selected", run = function()
+    local options = { max_down = pick(1, 3), timeout = draw.ms() }
+    calls.make("phub.restart_children", nil, program.hub().id, pick(draw_selector(), program.ids()), options)
+  end },
   { name = "redistribute", run = function()
     local hub, id = program.hub(), program.id()
     local options, node = children.place(hub, { id }, {}), one(program.plan.names)
@@ -50,11 +83,11 @@ return {
   end },
   { name = "look_up", run = function()
     local name = pick("child_lookup", "get_pid", "get_pids", "tag_query", "metadata_query")
-    calls.make("phub." .. name, 0, program.hub().id, pick(program.id(), "s", "tag"))
+    calls.make("phub." .. name, WAITS[name] or 0, program.hub().id, pick(program.id(), "s", "tag"))
   end },
   { name = "list", run = function()
     local name = pick("process_list", "registry_dump", "which_children", "nodes", "is_locked", "ask_again")
-    calls.make("phub." .. name, 0, program.hub().id)
+    calls.make("phub." .. name, WAITS[name] or 0, program.hub().id)
   end },
   { name = "list_all", run = function()
     calls.make("phub.which_children", GLOBAL_LIST_MS, program.hub().id, "global")

@@ -5,12 +5,19 @@ local STARTS = "already_started partitioned missing_child_mapping invalid_child_
   "invalid_placement"
 local SUPERVISORS = "noproc exit invalid_argument not_supported not_found running restarting already_started " ..
   "already_present start_failed"
+local LISTINGS = "timeout partitioned storage_failed"
 local ANY = true -- the reason of a process or a future
 
 local LISTS = {
   ["phub.start_link"] = "already_started storage_failed",
   ["phub.start_children"] = STARTS,
-  ["phub.stop_children"] = "partitioned",
+  ["phub.stop_children"] = LISTINGS,
+  ["phub.children"] = LISTINGS,
+  ["phub.restart_children"] = LISTINGS .. " no_child noconnection",
+  ["phub.process_list"] = "timeout",
+  ["phub.registry_dump"] = "timeout",
+  ["phub.tag_query"] = "timeout storage_failed",
+  ["phub.metadata_query"] = "timeout storage_failed",
   ["phub.restart_child"] = "no_child invalid_child_spec invalid_placement timeout partitioned noconnection",
   ["phub.migrate_child"] = "no_child node_not_found start_failed timeout incompatible_strategies partitioned",
   ["phub.drain"] = "incompatible_strategies no_target_nodes partitioned undrained",
@@ -59,8 +66,14 @@ local function is_refused_conversion(code, err)
   return code == "invalid_child_spec" and err.message:find("cannot become durable", 1, true) ~= nil
 end
 
+-- Code may outlive the process in whose name it runs, and a rolling restart ends with that process.
+local function has_lost_caller(code, err)
+  return code == "exit" and err.message:find("that has asked for this future has ended", 1, true) ~= nil
+end
+
 function codes.may_return(name, code, err)
   local list = LISTS[name] or ""
+  if name == "phub.restart_children" and has_lost_caller(code, err) then return true end
   if list == MESSAGES and is_refused_conversion(code, err) then return true end
   return list == ANY or code == "not_alive" or (" " .. list .. " "):find(" " .. code .. " ", 1, true) ~= nil
 end

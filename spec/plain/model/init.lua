@@ -142,6 +142,25 @@ function Model:await_rest()
   end
 end
 
+--- Every node lists exactly the children that exist, also those that sleep in a database.
+function Model:check_selection()
+  local node, listed, expected = draw.one(self.cluster), {}, {}
+  local some = self.children[draw.one(self.ids)]
+  local version = some and draw.chance(0.5) and some.metadata or nil
+  local selector, options = { prefix = "m", metadata = version and { version = version } }, { limit = draw.pick(1, 9) }
+  repeat
+    local outcome = self:request(node, "phub.children", selector, options)
+    self.expect("the error of a listing", nil, outcome.err)
+    for _, child in ipairs(outcome.value) do table.insert(listed, { child.id, child.spec.start[3][1].version }) end
+    options.after = outcome.value.next
+  until not options.after
+  for _, id in ipairs(self.ids) do
+    local child = self.children[id]
+    if child and child.metadata == (version or child.metadata) then table.insert(expected, { id, child.version }) end
+  end
+  self.expect("the selected children", expected, listed)
+end
+
 --- Only a call shows which spec an instance has, and where a sleeper is.
 function Model:check_reply(id)
   local child = self.children[id]
@@ -194,6 +213,7 @@ function Model:step(request)
   local registry = self:await_rest()
   self.hooks:check_step(step, registry)
   self:remember(registry)
+  self:check_selection()
   for _, id in ipairs(step.ids) do self:check_reply(id) end
   if step.finish then step.finish() end
   local sleeper = self:is_sleeper "m4" and self.children.m4

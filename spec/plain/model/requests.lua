@@ -177,7 +177,8 @@ end
 -- ---- Stops
 
 local function stop(model, step)
-  local outcome = model:request(step.node, "phub.stop_children", step.ids, { awaitable = true })
+  local selector = not step.ids[2] and { prefix = step.ids[1] }
+  local outcome = model:request(step.node, "phub.stop_children", selector or step.ids, { awaitable = true })
   local expected, seen = {}, {}
   for _, entry in ipairs(outcome.value.errors) do seen[entry.id] = entry.reason end
   for _, entry in ipairs(outcome.value.stopped) do
@@ -187,7 +188,7 @@ local function stop(model, step)
     if child.places then model.expect("the nodes in the result", child.places, entry.nodes) end
   end
   for _, id in ipairs(step.ids) do
-    expected[id] = model.children[id] and "stopped" or "not_found"
+    expected[id] = model.children[id] and "stopped" or not selector and "not_found" or nil
     model.children[id] = nil
     model.expect("the registry after a stop", nil, outcome.registry[id])
   end
@@ -239,7 +240,14 @@ end
 local function restart(model, step)
   local id = step.ids[1]
   local child, spec = model.children[id], chance(0.7) and model:new_spec(id) or nil
-  local outcome = model:request(step.node, "phub.restart_child", spec or id)
+  local is_selected = child and not spec and chance(0.5)
+  local outcome
+  if is_selected then
+    outcome = model:request(step.node, "phub.restart_children", { prefix = id }, { timeout = 60000 })
+    outcome.value = outcome.value and outcome.value.changed == 1
+  else
+    outcome = model:request(step.node, "phub.restart_child", spec or id)
+  end
   step.hooks = { altered = spec and { id }, is_restart = true, starts = { [id] = child and model.factor } }
   model.expect("the result", child and true or "no_child", outcome.value or code_of(outcome))
   if not child then return end
