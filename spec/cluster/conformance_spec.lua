@@ -9,7 +9,7 @@ local NODE = "{ heartbeat_interval = 200, heartbeat_timeout = 1600 }"
 local strategies = {
   ["phub's defaults"] = "",
   ["gossip"] = "synchronization_strategy = phub.strategy.synchronization.gossip { recipients = 1 }",
-  ["a distribution strategy of one's own"] = [[distribution_strategy = require "examples.strategies.by_label"]],
+  ["a distribution strategy of one's own"] = [[distribution_strategy = require "spec.support.by_label"]],
   ["a redundancy strategy of one's own"] = [[redundancy_strategy = { name = "one", init = type,
     replication_factor = function() return 1 end, master_node = function(_, _, _, nodes) return nodes[1] end }]],
   ["a migration strategy of one's own"] = [[migration_strategy = require "examples.strategies.slow_drain"]],

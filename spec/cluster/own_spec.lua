@@ -50,7 +50,7 @@ describe("a strategy of one's own", function()
   end
 
   it("places children by the label of a node, through joins and deaths", function()
-    c = cluster.start(0, { hub = hub [[require "examples.strategies.by_label"]] })
+    c = cluster.start(0, { hub = hub [[require "spec.support.by_label"]] })
     add "web" add "gpu"
     tally.hubs(c)
     assert.same({ "error", "invalid_placement" }, { c[1]:eval(START, "x", 1, { metadata = { needs = "tpu" } }) })
@@ -188,7 +188,7 @@ describe("a strategy of one's own", function()
   end)
 
   it("gives way to one of phub's in a rolling restart", function()
-    local old = [[require "examples.strategies.by_label"]]
+    local old = [[require "spec.support.by_label"]]
     c = cluster.start(0, { hub = hub(old) })
     add "web" add "web"
     tally.hubs(c)
@@ -333,7 +333,7 @@ describe("a strategy of one's own", function()
   end)
 
   it("leaves its children, with their state, to nodes that lack it, when the last node that has it leaves", function()
-    local by_label = [[distribution_strategy = require "examples.strategies.by_label"]]
+    local by_label = [[distribution_strategy = require "spec.support.by_label"]]
     c = cluster.start(0, { hub = config(HOT, by_label) })
     add "old" add "old"
     tally.hubs(c)

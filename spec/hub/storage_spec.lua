@@ -260,8 +260,8 @@ describe("a storage", function()
       refused "storage_damaged"
     end
     folders.write(path .. DATABASE, bytes)
-    folders.patch(path .. DATABASE, 61, "\0\0\0\9")
-    assert.matches("version 9, and this release reads up to 4", refused "storage_version")
+    folders.patch(path .. DATABASE, 61, "\0\0\0\13")
+    assert.matches("version 13, and this release reads up to 8", refused "storage_version")
   end))
 
   it("is refused when it is another hub's, or in use", inside(function()

@@ -143,6 +143,28 @@ static int field_nodes(ph_spec *s, ph_reader *r) {
   return field_names(r, &s->nodes, &s->nodes_len);
 }
 
+bool ph_labels_are_valid(ph_key map, uint32_t most) {
+  ph_reader r;
+  uint32_t count;
+  ph_reader_init(&r, map.p, map.n);
+  if (ph_value_check(map.p, map.n) || ph_r_map(&r, &count)) return false;
+  if (count == 0 || count > most) return false;
+  for (uint32_t i = 0; i < 2 * count; i++) {
+    const char *text;
+    size_t len;
+    if (ph_r_str(&r, &text, &len, PH_MAX_LABEL) || len == 0) return false;
+  }
+  return true;
+}
+
+static int field_requires(ph_spec *s, ph_reader *r) {
+  const uint8_t *map;
+  size_t len;
+  if (ph_r_value(r, &map, &len)) return PH_ESPEC;
+  s->required = (ph_key){map, len};
+  return ph_labels_are_valid(s->required, PH_MAX_LABELS) ? 0 : PH_ESPEC;
+}
+
 static int field_type(ph_spec *s, ph_reader *r) {
   ph_token t;
   if (ph_r_next(r, &t)) return PH_ESPEC;
@@ -191,7 +213,8 @@ static const struct {
                     {"durable", field_durable},
                     {"sleep_after", field_sleep_after},
                     {"exactly_once", field_exactly_once},
-                    {"key_lifetime", field_key_lifetime}};
+                    {"key_lifetime", field_key_lifetime},
+                    {"requires", field_requires}};
 enum { FIELDS = sizeof known_fields / sizeof *known_fields };
 
 static int parse(ph_spec *s, const char **bad) {

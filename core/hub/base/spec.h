@@ -10,6 +10,8 @@
 #include "base/index.h"
 #include "proc/supervisor.h"
 
+enum { PH_MAX_LABELS = 16, PH_MAX_LABEL = 255 /* bytes of a name or a value */ };
+
 /* A start function by its names. All specs that name it share this record. */
 typedef struct ph_entry {
   uint64_t hash;
@@ -47,6 +49,7 @@ typedef struct ph_spec {
   size_t modules_len;
   const uint8_t *nodes; /* a packed array of node names: where its start wants it; NULL: anywhere */
   size_t nodes_len;
+  ph_key required; /* `requires`, a packed map of labels; p NULL: any node will do */
   uint32_t durable_at, durable_end; /* that field and its value in blob */
   uint32_t blob_len;
   uint8_t blob[]; /* the packed map */
@@ -74,6 +77,9 @@ void ph_w_spec(ph_buf *b, const ph_spec *s);
 [[nodiscard]] int ph_spec_durable(ph_specs *ss, const ph_spec *s, ph_spec **out); /* as above */
 ph_spec *ph_spec_ref(ph_spec *s);
 void ph_spec_unref(ph_specs *ss, ph_spec *s);
+
+/* True for a packed map of 1 to `most` labels. */
+bool ph_labels_are_valid(ph_key map, uint32_t most);
 
 /* The record of this start function, a reference more; NULL: no memory. */
 ph_entry *ph_entry_get(ph_specs *ss, const char *module, size_t m, const char *function, size_t f);

@@ -198,6 +198,7 @@ static int refusal(ph_hub *h, const pinning *x, const ph_row *r) {
   if (ph__partitioned(&h->self)) return PH_EPARTITIONED;
   if (!ph__takes_children(h, &h->self)) return PH_ENOMEMBER;
   if (ph__has_replicas(h, r)) return PH_EINCOMPATIBLE;
+  if (!ph__qualifies(&h->self, r->live->spec)) return PH_EPLACEMENT;
   int lack = ph__lacks(&h->self, r->live->spec->entry);
   return lack && ph_now(h->env) - x->began >= PH_MS(LACKS_MS) ? lack : 0;
 }

@@ -12,6 +12,12 @@ static int begin(ph_hub *h, ph_child *c) {
   ph__child_becomes(c, PH_CH_STARTING);
   h->children.starting++;
   if (!c->is_first && !c->ran) ph__slow_starts_watch(h);
+  /* Placement names no such node. But the spec may have changed since the child came here, and no
+   * start function may run on a node without the labels. */
+  if (!ph__qualifies(&h->self, c->spec)) {
+    ph_hub_lacks(h, c->token, PH_EPLACEMENT, NULL);
+    return 0;
+  }
   ph_node_rests(h->node);
   h->node->hub_host.start(h->node->hub_host.ctx, h, c->row->id, c->row->id_len, c->spec, c->token);
   ph_node_acts(h->node);

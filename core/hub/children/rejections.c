@@ -77,7 +77,7 @@ bool ph__may_run_elsewhere(ph_hub *h, const ph_row *r) {
     size_t n = ph__homes_of(h, r, 2, homes);
     return n > 1 || (n == 1 && homes[0] != &h->self);
   }
-  return ph__others_may_have(h, r->live->spec->entry);
+  return ph__others_may_run(h, r->live->spec);
 }
 
 /* While the child is between two nodes, or asleep, the last answer stays. */
@@ -283,7 +283,10 @@ void ph__rejections_tick(ph_hub *h) {
 
 static bool to_failure(ph_hub *h, const record *x, ph_failure *out) {
   if (x->is_outgoing || has_ended(h, x, NULL)) return false;
-  bool is_excused = x->fails_elsewhere || x->is_testified || !ph__others_may_have(h, x->entry);
+  const ph_row *r = ph_hub_find(h, x->id, x->len);
+  bool has_other_node =
+      ph__others_may_have(h, x->entry) && (!r || ph__others_may_run(h, r->live->spec));
+  bool is_excused = x->fails_elsewhere || x->is_testified || !has_other_node;
   *out = (ph_failure){.id = {x->id, x->len},
                       .entry = x->entry,
                       .fault = x->fault,
@@ -365,16 +368,22 @@ static bool describe(ph_hub *h, const record *x, ph_rejection *out) {
   return out->effect != PH_EFFECT_NONE;
 }
 
+/* True if this node would have to run children with that spec, and has failed to load their code.
+ */
+static bool is_blocked_by(const ph_hub *h, const ph_spec *spec, const ph_able *a) {
+  return spec->entry == a->entry && ph__qualifies(&h->self, spec) && !ph__others_may_run(h, spec);
+}
+
 void ph_hub_each_unloadable(ph_hub *h, void (*each)(void *ctx, ph_key id, const char *why),
                             void *ctx) {
   PH_EACH(const ph_able, a, &h->self.able, list) {
-    if (!ph__lacks(&h->self, a->entry) || ph__others_may_have(h, a->entry)) continue;
+    if (!ph__lacks(&h->self, a->entry)) continue;
     PH_EACH(const ph_row, r, &h->registry.undecided, undecided) {
-      bool is_waiting = r->live && r->live->spec->entry == a->entry && !r->facts;
+      bool is_waiting = r->live && !r->facts && is_blocked_by(h, r->live->spec, a);
       if (is_waiting) each(ctx, (ph_key){r->id, r->id_len}, a->why);
     }
     PH_EACH(const ph_child, c, &h->children.all, list) { /* One with a state keeps its holder. */
-      bool is_waiting = c->spec->entry == a->entry && c->state == PH_CH_BACKOFF;
+      bool is_waiting = c->state == PH_CH_BACKOFF && is_blocked_by(h, c->spec, a);
       if (is_waiting) each(ctx, (ph_key){c->row->id, c->row->id_len}, a->why);
     }
   }

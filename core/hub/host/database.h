@@ -36,6 +36,10 @@ enum {
 };
 enum { PH_DB_DYNAMIC = -1 }; /* in place of a version of child_specs: the child is not static */
 enum { PH_DB_CLOSED = -2 };  /* in place of a batch: the session is closed, but still has rows */
+enum {
+  PH_DB_SEGMENTS_FORMAT = 4,
+  PH_DB_LABELS_FORMAT = 5
+}; /* the first ones that may have these */
 enum { PH_DB_PAGE = 1000, PH_DB_WHY = 600 };
 
 typedef enum ph_db_outcome {
@@ -93,8 +97,8 @@ typedef enum ph_db_kind {
   PH_DB_RENEW,
   PH_DB_KEEP,       /* a SAVE without `a`: the state stays as it is */
   PH_DB_SET_UPTIME, /* a replaces the stored uptime, unless that has a higher n. Always NO */
-  /* Raises the format to the one that may have segments, if every open session of every hub reads
-   * it. DONE: the database has that format. m = 1: any other outcome rejects the request. */
+  /* Raises the format to n, if every open session of every hub reads that. DONE: the database has
+   * that format. BUSY: a lock is taken. m = 1: any outcome but DONE rejects the request. */
   PH_DB_CONVERT,
 
   PH_DB_FIND = 20, /* a row CHILD, if there is such a child */

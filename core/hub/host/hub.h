@@ -18,7 +18,10 @@ typedef struct ph_row ph_row;       /* one child id in the registry */
 typedef struct ph_child ph_child;   /* one that is on this node */
 typedef struct ph_member ph_member; /* another node, or this one */
 
-enum { PH_SEGMENTS_FORMAT = 4 }; /* the first format of a store that may have segments */
+enum {
+  PH_SEGMENTS_FORMAT = 4, /* the first format of a store that may have segments */
+  PH_LABELS_FORMAT = 8    /* the next one, which may have specs with `requires` */
+};
 
 /* Where a hub keeps what is to outlive all nodes: records, each a key and a value. The host brings
  * it. */
@@ -297,8 +300,13 @@ typedef struct ph_holder { /* a node that has the child; it may be about to ente
   ph_bytes *reason;  /* of its last failure on this node, until it runs again; borrowed, or NULL */
 } ph_holder;
 bool ph_row_holder(ph_hub *h, const ph_row *r, size_t i, ph_holder *out); /* false: past the last */
-/* 0, or why none of the nodes where it may run can start it: PH_ENOMODULE, PH_ENOFUNCTION */
+/* 0, or why none of the nodes where it may run can start it: PH_ENOMODULE, PH_ENOFUNCTION, or
+ * PH_EPLACEMENT for its labels. */
 int ph_row_lacks(ph_hub *h, const ph_row *r);
+/* Says in `out` which of the labels that the spec requires are missing, and returns `out`. */
+enum { PH_LABELS_TEXT = 600 };
+const char *ph_hub_explain_labels(ph_hub *h, const ph_spec *s, char out[PH_LABELS_TEXT]);
+const ph_bytes *ph_hub_labels(ph_hub *h, const ph_nodeent *member); /* a packed map; NULL: none */
 /* The next node that the start of a guided child has named; `in` reads its spec's `nodes`, past the
  * count. False: there is no other. */
 bool ph_row_guide(const ph_hub *h, const ph_row *r, ph_reader *in, const char **name, size_t *n);

@@ -80,6 +80,7 @@ typedef struct ph_node {
   ph_ring_pool own_rings, *rings; /* of its hubs; rings: where they are looked for */
   uint64_t last_hub;              /* when the last one started, wall ms; no two are the same */
   uint64_t release;               /* what its hubs announce: PH_RELEASE, unless a test lowers it */
+  ph_bytes *labels;               /* see placement/labels.h; NULL: none */
   uint32_t zone;                  /* see durable/peers/zones.h */
   size_t max_message;             /* the largest value that other nodes take */
   size_t piece_bytes;             /* see durable/ship/ship.h; only tests change it */
@@ -111,6 +112,8 @@ typedef struct ph_node {
   void *on_save_ctx;
 } ph_node;
 
+/* Before the node meets any other. `map` is packed, or has no bytes. PH_EINVAL, PH_ENOMEM. */
+[[nodiscard]] int ph_node_set_labels(ph_node *n, ph_key map);
 void ph_node_set_zone(ph_node *n, const char *name, size_t len); /* name NULL: it has none */
 
 [[nodiscard]] int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,

@@ -87,6 +87,19 @@ void ph_node_deinit(ph_node *n) {
   ph_topics_deinit(&n->topics);
   ph_sys_deinit(&n->sys);
   ph_free(n->env, n->joins);
+  ph_bytes_unref(n->env, n->labels);
+}
+
+/* Hubs may have started before their node, with children that wait for these labels. */
+int ph_node_set_labels(ph_node *n, ph_key map) {
+  if (map.n > 0 && !ph_labels_are_valid(map, PH_MAX_LABELS + 1)) return PH_EINVAL; /* and a zone */
+  ph_bytes *labels = map.n > 0 ? ph_bytes_new(n->env, map.p, map.n) : NULL;
+  if (map.n > 0 && !labels) return PH_ENOMEM;
+  bool may_differ = labels || n->labels;
+  ph_bytes_unref(n->env, n->labels);
+  n->labels = labels;
+  for (ph_hub *h = NULL; may_differ && (h = ph_node_hub_next(n, h));) ph_hub_ask_again(h);
+  return 0;
 }
 
 static void tell_instances(const ph_node *n, bool run) {

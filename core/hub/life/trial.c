@@ -136,8 +136,12 @@ static ph_offer offer_of(ph_function_trial *f, const ph_row *r) {
   return keeps_state && spec->restart != PH_RESTART_TEMPORARY ? PH_OFFER_AWAKE : PH_OFFER_NONE;
 }
 
+static ph_trial_scope scope_of(const ph_hub *h, const ph_spec *spec) {
+  return spec->required.p && !ph__others_may_run(h, spec) ? PH_SCOPE_THIS_NODE : PH_SCOPE_SHARED;
+}
+
 static void survey_row(ph_trial *t, const ph_row *r) {
-  if (!r->live || is_dropped(t, r)) return;
+  if (!r->live || is_dropped(t, r) || !ph__qualifies(&t->hub->self, r->live->spec)) return;
   bool has_worked = r->testimony == PH_HAS_WORKED_HERE;
   bool is_covered = has_worked || (t->has_elders && t->phase == FIRST_SURVEY);
   ph_entry *entry = r->live->spec->entry;
@@ -145,6 +149,7 @@ static void survey_row(ph_trial *t, const ph_row *r) {
   if (!f) return;
   f->was_crashing |= r->was_crashing;
   f->is_seen_worked |= has_worked;
+  if (f->seen_scope != PH_SCOPE_SHARED) f->seen_scope = scope_of(t->hub, r->live->spec);
   f->is_seen_required |= has_worked || is_free_sleeper(t, r);
   if (!ph__lacks_witness(f)) return;
   /* Of equal offers, one with testimony is better, because its failure counts. */
@@ -165,6 +170,7 @@ static void begin_survey(ph_trial *t) {
     f->homes_checked = 0;
     f->is_seen_required = is_stored;
     f->is_seen_worked = false;
+    f->seen_scope = PH_SCOPE_UNKNOWN;
   }
 }
 
@@ -175,6 +181,7 @@ static void end_survey(ph_trial *t) {
   t->surveyed_at = ph_now(t->hub->env);
   EACH_FUNCTION(f, t, &it) {
     f->has_worked = f->is_seen_worked;
+    f->is_confined = f->seen_scope == PH_SCOPE_THIS_NODE;
     f->is_required = f->is_seen_required || (f->is_required && !ph__lacks_witness(f));
     if (ph__lacks_witness(f)) ph__function_trial_choose(f, &context);
   }

@@ -48,7 +48,8 @@ void ph__child_id_set(ph_child_id *out, ph_key id) {
 
 static ph_row *row_of(const ph_function_trial *f) {
   ph_row *r = f->witness.len ? ph_hub_find(f->hub, f->witness.text, f->witness.len) : NULL;
-  return r && r->live->spec->entry == f->entry ? r : NULL;
+  const ph_spec *spec = r ? r->live->spec : NULL;
+  return spec && spec->entry == f->entry && ph__qualifies(&f->hub->self, spec) ? r : NULL;
 }
 
 static bool find_failure(const ph_function_trial *f, ph_failure *out) {
@@ -134,7 +135,7 @@ static const ph_able *find_load_problem(const ph_function_trial *f) {
   if (!a || a->err == 0) return NULL;
   bool is_absent = a->err != PH_EAGAIN && !a->is_broken;
   if (is_absent && !f->has_worked) return NULL;
-  return ph__others_may_have(f->hub, f->entry) ? a : NULL;
+  return !f->is_confined && ph__others_may_have(f->hub, f->entry) ? a : NULL;
 }
 
 /* ---- Steps */

@@ -39,6 +39,13 @@ typedef struct ph_child_id {
   char text[PH_MAX_ID];
 } ph_child_id;
 
+/* Which nodes the labels admit for the children of a start function. */
+typedef enum ph_trial_scope : uint8_t {
+  PH_SCOPE_UNKNOWN,
+  PH_SCOPE_THIS_NODE,
+  PH_SCOPE_SHARED
+} ph_trial_scope;
+
 typedef struct ph_function_trial {
   ph_hub *hub;
   ph_entry *entry;
@@ -71,8 +78,10 @@ typedef struct ph_function_trial {
   ph_child_id offered;
   unsigned homes_checked;
   bool is_seen_required, is_seen_worked;
+  ph_trial_scope seen_scope;
   ph_child_id hinted;
   ph_hint hint;
+  bool is_confined; /* by the last survey, labels keep its children from all other nodes */
 } ph_function_trial;
 
 typedef struct ph_trial_context {

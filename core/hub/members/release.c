@@ -21,14 +21,6 @@ bool ph_hub_refuses_before(const ph_hub *h, uint64_t release) {
   return release <= ph_hub_oldest_admitted(h);
 }
 
-void ph__refuse_before(ph_hub *h, uint64_t release) {
-  if (release <= ph_hub_oldest_admitted(h) || release > h->node->release) return;
-  h->members.required_release = release;
-  h->members.announces_release = true;
-  ph__unstored(h, PH_RECORD_CLUSTER, "", 0);
-  ph__kick(h);
-}
-
 bool ph__admits_release(ph_hub *h, const ph_member *m) {
   if (!ph__runs_before(m, ph_hub_oldest_admitted(h))) return true;
   if (m->kept_out) return false;

@@ -133,7 +133,7 @@ int ph__on_permit_back(ph_hub *h, ph_member *m, ph_rows *in) {
 bool ph__permit_wanted(const ph_hub *h, const ph_permit *p) {
   const ph_row *r = p->row;
   return r->live && ph_number_eq(r->live->num, p->num) && h->life.stage == PH_WORKS &&
-         !ph__lacks(&h->self, r->live->spec->entry);
+         !ph__cannot_run(&h->self, r->live->spec);
 }
 
 /* If the links are made anew meanwhile, it comes again. */

@@ -55,6 +55,16 @@ int ph__lacks(const ph_member *m, const ph_entry *e) {
   return a && is_lack(a->err) ? a->err : 0;
 }
 
+int ph__cannot_run(const ph_member *m, const ph_spec *s) {
+  return ph__qualifies(m, s) ? ph__lacks(m, s->entry) : PH_EPLACEMENT;
+}
+
+bool ph__others_may_run(const ph_hub *h, const ph_spec *s) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED && !ph__cannot_run(m, s)) return true;
+  return false;
+}
+
 bool ph__others_may_have(const ph_hub *h, const ph_entry *e) {
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->phase == PH_INCLUDED && !ph__lacks(m, e)) return true;

@@ -25,6 +25,8 @@ typedef struct ph_able { /* what a member says of one start function */
 
 /* 0, or why children with this start function cannot begin there: PH_ENOMODULE, PH_ENOFUNCTION */
 int ph__lacks(const ph_member *m, const ph_entry *e);
+/* The same for children with this spec. PH_EPLACEMENT: the member lacks a required label. */
+int ph__cannot_run(const ph_member *m, const ph_spec *s);
 /* Has it said that they can? If it has said nothing yet, it is asked, and placement looks at all
  * children again when it answers. */
 bool ph__has(ph_hub *h, ph_member *m, const ph_row *r);
@@ -32,6 +34,7 @@ bool ph__has(ph_hub *h, ph_member *m, const ph_row *r);
 bool ph__somebody_has(ph_hub *h, const ph_row *r, ph_entry *e);
 /* True if another member has not said that it lacks this start function. */
 bool ph__others_may_have(const ph_hub *h, const ph_entry *e);
+bool ph__others_may_run(const ph_hub *h, const ph_spec *s); /* and has the required labels */
 /* What this node says. It looks for the start function if it has not done so. NULL: no memory. */
 const ph_able *ph__able_here(ph_hub *h, ph_entry *e);
 bool ph__able_asks(const ph_hub *h); /* Has a member yet to answer that? */

@@ -100,11 +100,12 @@ static bool merges_here(const ph_hub *h, const ph_fact *f) {
   return m && ph__is_merge(m);
 }
 
-/* Another start's instance is about to end. */
+/* Another start's instance is about to end, and so is one that a new spec bars from its node. */
 static bool holds(const ph_hub *h, const ph_fact *f) {
   const ph_intent *in = f->row->live;
   bool goes = f->state == PH_FACT_STOPPING && !merges_here(h, f);
-  bool ends = goes || (in && !ph_number_eq(f->num, in->num));
+  bool ends =
+      goes || (in && (!ph_number_eq(f->num, in->num) || !ph__qualifies(f->owner, in->spec)));
   return !ends && ph__takes_children(h, f->owner);
 }
 
@@ -179,7 +180,7 @@ void ph_ask_refuse(ph_hub *h, ph_ask *a, const char *why) {
   ph_buf_deinit(&b);
 }
 
-const ph_bytes *ph__refused_for(ph_hub *h, const ph_row *r) {
+ph_bytes *ph__refused_for(ph_hub *h, const ph_row *r) {
   const answer *a = find(h, r);
   return a ? a->why : NULL;
 }
@@ -231,7 +232,8 @@ static bool is_fresh(const ph_hub *h, const ph_row *r) {
 static void doubt(ph_hub *h, const ph_row *r) {
   if (h->placement.doubt_at != PH_NEVER) return;
   h->placement.doubt_at = ph_due(h->env, ph_backoff(DOUBT_MS, h->placement.doubts, DOUBT_MAX_MS));
-  bool others_cannot = r->passes || r->live->spec->entry->lacking; /* it may be here for that */
+  const ph_spec *spec = r->live->spec;
+  bool others_cannot = r->passes || spec->entry->lacking || spec->required.p; /* so it is here */
   if (others_cannot || h->placement.doubts == DOUBTS || ++h->placement.doubts < DOUBTS) return;
   ph_logf(h->env, PH_LOG_WARN,
           "hub %s: nodes disagree about where children belong (%s.belongs_to), for example %.*s",

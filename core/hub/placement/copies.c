@@ -28,7 +28,12 @@ bool ph__has_replicas(const ph_hub *h, const ph_row *r) {
 
 size_t ph__instances_of(ph_hub *h, const ph_row *r) {
   size_t n = ph_hub_instances(h);
-  return n > 1 && saves_state(r) ? 1 : n;
+  if (n <= 1) return n;
+  if (saves_state(r)) return 1;
+  if (!r->live || !r->live->spec->required.p) return n;
+  size_t qualified = ph__count_qualified(h, r->live->spec);
+  if (qualified == 0) return 1;
+  return qualified < n ? qualified : n;
 }
 
 size_t ph__homes(ph_hub *h, const ph_row *r, ph_member *const **out) {

@@ -197,16 +197,27 @@ static bool has_no_home(ph_hub *h, const ph_row *r) {
   return !r->facts && !ph__partitioned(&h->self) && h->view.agreed && !ph__home_of(h, r);
 }
 
+static const char *homeless_reason(ph_hub *h, const ph_row *r) {
+  const ph_member *first = ph__first_place(h, r);
+  if (!first) return r->live->spec->nodes ? "node_down" : "backoff";
+  return ph__qualifies(first, r->live->spec) ? "backoff" : "labels";
+}
+
+/* A holder that no longer qualifies keeps a state that waits for another node. */
+static bool awaits_labels(ph_hub *h, const ph_fact *f) {
+  return !ph__qualifies(f->owner, f->row->live->spec) && !ph__home_of(h, f->row);
+}
+
 const char *ph_row_waiting(ph_hub *h, const ph_row *r) {
   const char *why = ph__partitioned(&h->self) ? "partitioned"
                     : ph__restores(h)         ? "state"
                                               : "moving";
   bool has_failed = false;
-  if (has_no_home(h, r))
-    return r->live->spec->nodes && !ph__first_place(h, r) ? "node_down" : "backoff";
+  if (has_no_home(h, r)) return homeless_reason(h, r);
   for (const ph_fact *f = r->facts; f; f = f->next) {
     if (runs(f)) return NULL;
-    if (waits_for(f) && !(has_failed && ph__is_asleep(f))) why = waits_for(f);
+    if (waits_for(f) && !(has_failed && ph__is_asleep(f)))
+      why = !ph__is_asleep(f) && awaits_labels(h, f) ? "labels" : waits_for(f);
     has_failed |= waits_for(f) && !ph__is_asleep(f);
   }
   return why;
@@ -214,7 +225,7 @@ const char *ph_row_waiting(ph_hub *h, const ph_row *r) {
 
 int ph_row_lacks(ph_hub *h, const ph_row *r) {
   const ph_member *first = has_no_home(h, r) ? ph__first_place(h, r) : NULL;
-  return first ? ph__lacks(first, r->live->spec->entry) : 0;
+  return first ? ph__cannot_run(first, r->live->spec) : 0;
 }
 
 bool ph_row_holder(ph_hub *h, const ph_row *r, size_t i, ph_holder *out) {

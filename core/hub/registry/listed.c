@@ -75,6 +75,7 @@ int ph_statics_add(ph_statics *l, const char *id, size_t n, ph_spec *spec, ph_by
   *x = (ph_static){.spec = ph_spec_ref(spec), .meta = ph_bytes_ref(meta), .hash = hash};
   x->id_len = (uint16_t)n;
   memcpy(x->id, id, n);
+  l->has_requirements |= spec->required.p != NULL;
   l->hash += ph_hash64(ph_hash64(hash ^ ph__spec_hash(spec)) + meta_hash(meta)); /* in any order */
   return 0;
 }

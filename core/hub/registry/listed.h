@@ -20,6 +20,7 @@ struct ph_statics {
   uint64_t clock; /* when a hub first came with it: of two lists of one version the earlier stays */
   uint64_t hash;  /* of all that it says, the same on every node */
   ph_index at;    /* of ph_static, by id */
+  bool has_requirements; /* a spec has `requires` */
 };
 
 ph_statics *ph__statics_new(ph_hub *h, uint64_t version);            /* NULL: no memory */

@@ -453,4 +453,11 @@ ph_bytes *ph__meta_get(ph_hub *h, const void *p, size_t n);
 void ph__meta_tick(ph_hub *h); /* forgets it when nobody else has it */
 void ph__meta_forget(ph_hub *h);
 
+/* ---- upgraded.c */
+/* As ph_hub_require_release, whoever is reachable: for a storage that holds newer data. */
+void ph__refuse_before(ph_hub *h, uint64_t release);
+/* ph_spec_get for a spec from a member or a storage. One with `requires` shows that the upgrade has
+ * ended, so this node's storage gets its new format no later than that spec. */
+[[nodiscard]] int ph__spec_receive(ph_hub *h, ph_key blob, ph_spec **out);
+
 #endif

@@ -161,9 +161,8 @@ static int read_specs(ph_hub *h, ph_reader *r, ph_rows *t) {
   for (uint32_t i = 0; i < n; i++) {
     const uint8_t *p;
     size_t len;
-    const char *key;
     if (ph_r_bin(r, &p, &len, UINT32_MAX)) return PH_EMALFORMED;
-    int err = ph_spec_get(&h->specs, p, len, &t->specs[i], &key);
+    int err = ph__spec_receive(h, (ph_key){p, len}, &t->specs[i]);
     if (err) return err == PH_ENOMEM ? err : PH_EMALFORMED;
     t->spec_count++;
   }

@@ -10,7 +10,7 @@ enum { START_MS = 60000 }; /* whoever waits for the child has a time of its own 
 static int outcome(const ph_hub *h, const ph_op_row *r) {
   bool ended = r->err == PH_ENOTFOUND; /* before it was seen to run */
   if (r->status == PH_ROW_DONE || ended) return 0;
-  if (r->err == PH_EALREADY) return r->err;
+  if (r->err == PH_EALREADY || r->err == PH_ENOTSUP) return r->err;
   bool hub = r->err == PH_EPARTITIONED || r->err == PH_ENOTALIVE || r->err == PH_ENOMEM;
   return hub || (r->err && r->err == ph__refusal(h)) ? r->err : PH_ESTARTFAILED;
 }

@@ -88,6 +88,7 @@ bool ph__restart_outdated(ph_hub *h, ph_child *c) {
       ph__has_replicas(h, c->row) ? !in->is_late : c->row->facts && c->row->facts->next;
   if (is_taken_care_of || ph__spec_hash(c->spec) == ph__spec_hash(in->spec)) return false;
   if (check(h, c->row, NULL)) return false;
+  if (!ph__qualifies(&h->self, in->spec) && ph__home_of(h, c->row)) return false; /* it moves */
   bool stands_by = ph__has_replicas(h, c->row) && ph__one_active(h) && !ph__own_fact(c)->role;
   if (ph__has_unsaved_state(h, c) && !stands_by) {
     ph_member *to = ph__move_waits(h, c) ? NULL : successor(h, c);
@@ -169,6 +170,7 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   if (!err && changes_spec(r, q->spec)) {
     *why = spec_refusal(r->live, q->spec);
     if (*why) return PH_ESPEC;
+    if ((err = ph__check_new_requires(h, q->spec, why))) return err;
     if (r->child && awaits_claim(h, r->child)) return PH_EAGAIN;
     err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);
   }

@@ -32,10 +32,10 @@ static bool may_save(const ph_hub *h, const ph_row *r) {
   return r->live->spec->durable || h->directory->has_value(r);
 }
 
-/* No node holds a child whose module is missing everywhere. Its arbiter then takes the child, which
- * backs off once, tries to start and is let go again. */
+/* No node holds a child whose module or labels are missing everywhere. Its arbiter then takes the
+ * child, which backs off once, tries to start and is let go again. */
 static int hold_unstartable(ph_hub *h, ph_row *r) {
-  if (!ph_row_lacks(h, r) || !ph__lacks(&h->self, r->live->spec->entry) || !ph__may_attend(h, r) ||
+  if (!ph_row_lacks(h, r) || !ph__cannot_run(&h->self, r->live->spec) || !ph__may_attend(h, r) ||
       ph__is_being_removed(h, r))
     return PH_EBUSY;
   int err = ph__child_start(h, r, false);

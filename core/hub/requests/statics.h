@@ -17,6 +17,7 @@ typedef struct ph_static_lists {
   ph_statics *highest; /* of all hubs; NULL: no list has a version */
   ph_statics *own;     /* this hub's, until it is published */
   bool own_listed;     /* it is complete */
+  bool is_withheld;    /* nodes of 0.10.0 could not read it */
   ph_statics *durable; /* the durable children that this hub has proposed, with any version */
   /* How far the highest list was compared with the rows: first child by child of the list, then
    * bucket by bucket of the rows. */
@@ -28,6 +29,8 @@ void ph__statics_row(ph_hub *h, ph_row *r); /* at its arbiter: makes the row wha
 bool ph__statics_slice(ph_hub *h);  /* takes this hub's own list, compares; true: there is more */
 void ph__statics_forget(ph_hub *h); /* the highest list */
 void ph__statics_free(ph_hub *h);
+/* True if this hub's own list may leave the node. Otherwise it may set `is_withheld`. */
+bool ph__statics_may_send_own(ph_hub *h);
 /* Sends some of the list to a member that is to have it; true: there is more. */
 bool ph__statics_send(ph_hub *h, ph_member *m);
 void ph__w_list(ph_hub *h, ph_buf *b);          /* begins `b` with the message LIST */

@@ -134,7 +134,9 @@ static int check_entry(loader *x, const entry *e) {
   switch (e->kind) {
   case CHILD:
     if (e->b.n && !is_value(e->b)) return PH_EMALFORMED;
-    if (!(err = read_spec(x, e, &spec))) ph_spec_unref(&x->h->specs, spec);
+    if ((err = read_spec(x, e, &spec))) return err;
+    if (spec->required.p && ph_hub_expects_members_before(x->h, PH_RELEASE_0_11)) err = PH_ENOTSUP;
+    ph_spec_unref(&x->h->specs, spec);
     return err;
   case STATE:
     return is_value(e->a) ? 0 : PH_EMALFORMED;
@@ -162,6 +164,7 @@ static int add_start(loader *x, ph_row *r, const entry *e) {
                   .clock = e->n == 0};
   int err = read_spec(x, e, &in.spec);
   if (err) return err;
+  if (in.spec->required.p) ph__refuse_before(h, PH_RELEASE_0_11);
   ph__able_look(h, in.spec->entry);
   if (e->b.n && !(in.meta = ph__meta_get(h, e->b.p, e->b.n))) err = PH_ENOMEM;
   if (!err) err = ph__intent_add(h, r, &in);

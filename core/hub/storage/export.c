@@ -18,7 +18,7 @@ typedef struct exporter {
   ph_buf steps[STEPS], request;
   size_t waiting; /* children in `steps` */
   size_t stubbed; /* bytes of the bodies whose stubs are in `steps` */
-  bool has_converted;
+  int64_t format; /* that the database was asked for; 0: none */
 } exporter;
 
 typedef struct saved { /* a child as it is to be imported; spec NULL: there is none */
@@ -266,18 +266,19 @@ static int load_copy(const exporter *x, const ph_row *r, saved *s) {
   return err;
 }
 
-static int convert(exporter *x) {
-  if (x->has_converted) return 0;
-  x->has_converted = true;
+static int convert(exporter *x, int64_t format) {
+  if (x->format >= format) return 0;
+  x->format = format;
   int err = send_page(x);
-  ph_db_w_op(&x->steps[0], &(ph_db_op){.kind = PH_DB_CONVERT, .m = 1});
+  ph_db_w_op(&x->steps[0], &(ph_db_op){.kind = PH_DB_CONVERT, .n = format, .m = 1});
   return err ? err : send(x, &x->steps[0]);
 }
 
 static int add_child(exporter *x, const ph_row *r, saved *s) {
   int err = has_state(s) ? load_copy(x, r, s) : 0;
   if (!err && has_state(s) && ph__section_count(&s->copy->records, PH_SECTION_SEGMENTS))
-    err = convert(x);
+    err = convert(x, PH_DB_SEGMENTS_FORMAT);
+  if (!err && s->spec->required.p) err = convert(x, PH_DB_LABELS_FORMAT);
   if (err) return err;
   const ph_copy *c = has_state(s) ? s->copy : NULL;
   ph_db_op import = {.kind = PH_DB_IMPORT,

@@ -261,6 +261,7 @@ static int read_store(ph_hub *h, ph_store *store) {
     if (err) break;
   }
   ph__exchange_end(h, &h->self);
+  if (store->format >= PH_LABELS_FORMAT) ph__refuse_before(h, PH_RELEASE_0_11);
   store->id = h->self.footing.storage;
   return err;
 }

@@ -23,7 +23,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_bool(&b, false); /* it has handed nothing on */
     ph_w_bool(&b, ph__will_return(h));
   } else {
-    ph__head(h, &b, PH_H_HELLO, 15 + PH_UPTIME_FIELDS + PH_FREEZE_FIELDS);
+    ph__head(h, &b, PH_H_HELLO, 16 + PH_UPTIME_FIELDS + PH_FREEZE_FIELDS);
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
     ph_w_cstr(&b, "");
     ph_w_uint(&b, h->started);
@@ -41,6 +41,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_uint(&b, ph_hub_oldest_admitted(h));
     ph__uptime_write(h, &b);
     ph__freeze_write(h, &b);
+    ph__labels_write(h, &b);
   }
   if (ph__send(h, m, &b)) ph__oom(h);
 }
@@ -312,6 +313,13 @@ static void read_freeze(ph_hub *h, ph_member *m, ph_reader r) {
   ph__freeze_read(h, m, &r);
 }
 
+/* Likewise. A greeting of 0.10.0 ends before the labels. */
+static int read_labels(ph_hub *h, ph_member *m, ph_reader r) {
+  for (int i = 0; i < PH_UPTIME_FIELDS + PH_FREEZE_FIELDS; i++)
+    if (ph_r_skip(&r)) return 0;
+  return ph__labels_read(h, m, &r);
+}
+
 int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t started, since, their_age, seals;
   const uint8_t *data;
@@ -346,6 +354,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   ph__refuse_before(h, required_release);
   if (observes) m->will_return = false;
   read_freeze(h, m, additions);
+  if ((err = read_labels(h, m, additions))) return err;
   if (!observes) (void)ph__uptime_merge(h, &additions);      /* the next probe brings it too */
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;

@@ -11,7 +11,12 @@
 
 #include "hub/host/database.h"
 
-enum { LPH_PG_FORMAT = 4, LPH_PG_OLDEST = 14, LPH_PG_WHY = PH_DB_WHY, LPH_PG_COLUMNS = 6 };
+enum {
+  LPH_PG_FORMAT = PH_DB_LABELS_FORMAT,
+  LPH_PG_OLDEST = 14,
+  LPH_PG_WHY = PH_DB_WHY,
+  LPH_PG_COLUMNS = 6
+};
 
 #define LPH_PG_HAS_HUB "the database has a hub of this id already"
 

@@ -1,4 +1,4 @@
--- The tables of formats 2 to 4, which doc/dev/database.md describes. setup.c runs this file and
+-- The tables of formats 2 to 5, which doc/dev/database.md describes. setup.c runs this file and
 -- those in sql/ once, in one transaction.
 --
 -- In a schema of format 1 they only add what is missing. phub.convert changes the rest.

@@ -17,7 +17,7 @@
 
 enum {
   FIRST_VERSION = 1, /* of a new database, until its hub belongs to a cluster */
-  VERSION = PH_SEGMENTS_FORMAT,
+  VERSION = PH_LABELS_FORMAT,
   NEW_PAGE = 1024,  /* bytes. Most records are small, and the log gets each changed page in full. */
   LOG_HEAD = 32,    /* bytes before the pages of SQLite's log, */
   PAGE_HEAD = 24,   /* and before each of them */
@@ -64,12 +64,21 @@ static int make_tables(lph_db *db, ph_key hub) {
   return err ? err : lph_sync_file(db->path) ? lph_db_system_error(db) : 0;
 }
 
+static bool is_known_version(uint64_t version) {
+  return version <= PH_SEGMENTS_FORMAT || version == PH_LABELS_FORMAT;
+}
+
+static bool is_one_bit_off(uint64_t version, uint64_t other) {
+  uint64_t flipped = version ^ other;
+  return (flipped & (flipped - 1)) == 0;
+}
+
 /* The header has no checksum, so no later format gets a number that damage is likely to produce. */
 static bool is_possible_version(uint64_t version, bool has_segments) {
-  if (version <= VERSION) return true;
-  uint64_t flipped = version ^ (has_segments ? PH_SEGMENTS_FORMAT : LPH_BUNDLED_FORMAT);
-  bool is_one_bit_off = (flipped & (flipped - 1)) == 0;
-  return version <= UINT16_MAX && !is_one_bit_off;
+  if (version <= VERSION) return is_known_version(version);
+  if (version > UINT16_MAX) return false;
+  if (!has_segments) return !is_one_bit_off(version, LPH_BUNDLED_FORMAT);
+  return !is_one_bit_off(version, PH_SEGMENTS_FORMAT) && !is_one_bit_off(version, PH_LABELS_FORMAT);
 }
 
 /* 1: it is empty */
@@ -94,7 +103,7 @@ static int check_version(lph_db *db) {
                         "version %" PRIu64 ", and this release reads up to %d", version, VERSION);
     else
       err = 0;
-    db->version = version && version <= VERSION ? (unsigned)version : FIRST_VERSION;
+    db->version = version && is_known_version(version) ? (unsigned)version : FIRST_VERSION;
   }
   sqlite3_finalize(s);
   return err;
@@ -715,7 +724,7 @@ static int raise_version(lph_db *db, unsigned format) {
   int err = lph_sql_run(db, text);
   if (!err && begins_bundles(db, format)) err = lph_children_create(db);
   if (!err && begins_bundles(db, format)) err = lph_children_prepare(db);
-  if (err || format < PH_SEGMENTS_FORMAT) return err;
+  if (err || format < PH_SEGMENTS_FORMAT || db->version >= PH_SEGMENTS_FORMAT) return err;
   err = lph_segments_create(db);
   return err ? err : lph_segments_prepare(db);
 }

@@ -157,7 +157,8 @@ static int copy_table(rebuild *x, const table *t) {
 static unsigned format_of(lph_db *db) {
   bool has_heads = lph_sql_run(db, "SELECT 1 FROM children LIMIT 0") == 0;
   bool has_segments = lph_sql_run(db, "SELECT 1 FROM segments LIMIT 0") == 0;
-  if (has_segments || db->version == PH_SEGMENTS_FORMAT) return PH_SEGMENTS_FORMAT;
+  if (db->version >= PH_SEGMENTS_FORMAT) return db->version;
+  if (has_segments) return PH_SEGMENTS_FORMAT;
   return has_heads ? LPH_BUNDLED_FORMAT : db->version;
 }
 

@@ -1,6 +1,7 @@
 local command = require "phub.command"
 local concurrently = require "phub.command.base.concurrently"
 local json = require "phub.inspect.json"
+local labels = require "phub.internal.labels"
 local link = require "phub.command.base.link"
 local members = require "phub.command.base.members"
 local out = require "phub.command.base.print"
@@ -40,6 +41,23 @@ local function show_zones(status)
   end
 end
 
+--- Zones have lines of their own.
+---@param status phub.inspect.status
+local function show_labels(status)
+  local groups = {}
+  for _, node in ipairs(sorted_keys(status.labels or {})) do
+    local others = {}
+    for name, text in pairs(status.labels[node]) do others[name] = name ~= "zone" and text or nil end
+    local title = labels.text(others)
+    groups[title] = groups[title] or {}
+    table.insert(groups[title], node)
+  end
+  groups[""] = nil
+  for _, title in ipairs(sorted_keys(groups)) do
+    out.line(out.plain(("labels %s: %s"):format(title, table.concat(groups[title], " "))))
+  end
+end
+
 local LINK_TITLES = { clear = "links in clear text", tls = "encrypted links" }
 
 ---@param status phub.inspect.status
@@ -60,6 +78,7 @@ local function show(status)
   if status.cluster then out.line("cluster " .. out.plain(status.cluster)) end
   show_links(status)
   show_zones(status)
+  show_labels(status)
   local rows = { { "HUB", "NODE", "CHILDREN", "WAITING" } }
   for _, hub in ipairs(status.hubs) do
     rows[#rows + 1] = { hub.id, "all", tostring(hub.children), describe(hub) }

@@ -328,7 +328,7 @@ local OF_HUBS = {
     name = "waiting_children", severity = "warning", is_shared = true, allows_stop = true,
     advice = "`phub ps` lists the children, and `phub why ID` gives the reason.",
     find = function(facts, report)
-      for _, reason in ipairs { "backoff", "node_down", "partitioned", "state" } do
+      for _, reason in ipairs { "backoff", "labels", "node_down", "partitioned", "state" } do
         local n = facts.waiting[reason]
         if n then
           report { text = ("%s (%s)"):format(counted(n, "child waits", "children wait"), reason), count = n,

@@ -8,6 +8,7 @@ local extension = require "phub.inspect.extension"
 local groups = require "phub.inspect.groups"
 local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
+local node_options = require "phub.internal.node_options"
 local readiness = require "phub.hub.readiness"
 local trial = require "phub.inspect.trial"
 local zone = require "phub.peer.zone"
@@ -29,6 +30,7 @@ local problems = {}
 ---@field has_hub boolean
 ---@field is_loading? boolean  its program will start a hub
 ---@field zone? string
+---@field labels? phub.labels
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
 
@@ -78,7 +80,7 @@ end
 function problems.report(waiting)
   return { problems = problems.here(waiting or {}), has_hub = core.hubs()[1] ~= nil, obstacle = readiness.of_node(),
     errors = extension.recent_errors(), refused_copy = readiness.refused_copy(), zone = zone.name,
-    is_loading = readiness.is_loading() }
+    labels = node_options.in_force.labels, is_loading = readiness.is_loading() }
 end
 
 --- The report for another node, which finds the problems of whole hubs only for those that it runs.

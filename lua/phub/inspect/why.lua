@@ -42,7 +42,7 @@ local NO_DATABASE = "the database does not answer"
 ---@field hub string
 ---@field id string
 ---@field nodes phub.why.holder[]
----@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"asleep"|"unknown"  nil: it runs
+---@field waiting? "backoff"|"labels"|"moving"|"node_down"|"partitioned"|"state"|"asleep"|"unknown"  nil: it runs
 ---@field wakes? integer  as that of a holder, for a child that sleeps in the database
 ---@field founding? { needed: integer, present: integer }  members, while there are too few to found the cluster
 ---@field database? string  why the child's rows cannot be written or read, usually the server's message
@@ -120,6 +120,10 @@ local function known(hub, id)
   local answer = { hub = hub, id = id, nodes = confirmed(hub, id, told), waiting = waiting }
   answer.blockage = core.child_blockage(hub, id)
   answer.reason = lacks and ("%s: %s.%s"):format(lacks, spec.start[1], spec.start[2])
+  if waiting == "labels" then
+    answer.nodes, answer.reason = {}, core.missing_labels(hub, id)
+    return answer
+  end
   if told[1] and waiting ~= "partitioned" then answer.waiting = "moving" end
   for _, holder in ipairs(answer.nodes) do
     if holder.state == "running" then
@@ -213,6 +217,7 @@ local AFTER_A_FAILURE = {
 local NOWHERE = {
   moving = "is being placed, or is on its way to another node",
   backoff = "has no node that can start it",
+  labels = "waits for a node with the labels that it requires",
   node_down = "may run on certain nodes only, and these are down, drained or without a quorum",
   partitioned = "waits for a quorum here, and may run beyond a cut",
   state = "waits for its state",

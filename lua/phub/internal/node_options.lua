@@ -1,5 +1,6 @@
 -- The options of phub.node.start: what they mean, their defaults, and whether they are right.
 local core = require "phub.core"
+local labels = require "phub.internal.labels"
 local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 
@@ -8,6 +9,7 @@ local schema = require "phub.internal.schema"
 ---@field listen? string  "host:port", default "127.0.0.1:0" (port 0: chosen by the system)
 ---@field advertise? string  the address told to peers
 ---@field zone? string|false  what fails together with this node; default: PHUB_ZONE; false: none
+---@field labels? phub.labels  for the `requires` of children; default: PHUB_LABELS
 ---@field cookie? string|string[]  required unless listen is loopback; a list: each is accepted, the newest first
 ---@field join? string[]  addresses or names of nodes, dialled until they answer
 ---@field join_wait? number  ms that hubs wait at first for somebody of join, default 2000
@@ -250,7 +252,7 @@ local CHECKS = {
   join_wait = wait, shutdown_timeout = timeout, exit_when_replaced = boolean, shell = boolean,
   offload_threads = integer(1, MAX_THREADS), max_key_memory = integer(1024, MAX_KEY_MEMORY),
   max_segment = integer(MIN_SEGMENT, MAX_SEGMENT),
-  tls = tls, status = status, zone = zone,
+  tls = tls, status = status, zone = zone, labels = labels.check,
 }
 
 -- What only shows once all options are known.
@@ -302,13 +304,34 @@ end
 ---@param given? string|false
 ---@return string?
 ---@return phub.error?
-function node_options.read_zone(given)
+local function read_zone(given)
   local name = given
   if given == nil then name = (os.getenv "PHUB_ZONE" or ""):match "^%s*(.*%S)" end
   if not name then return nil end
   local expected = zone(name)
   if expected then return wrong("zone", given and expected or expected .. " in PHUB_ZONE") end
   return name:lower()
+end
+
+--- The labels that the option names, or else PHUB_LABELS. The zone is the label `zone`, however it was given.
+---@param given? phub.labels
+---@param given_zone? string|false
+---@return phub.labels?
+---@return phub.error?
+function node_options.read_labels(given, given_zone)
+  local zone_name, err = read_zone(given_zone)
+  if err then return nil, err end
+  local all, expected = {}, nil
+  if not given then all, expected = labels.parse { os.getenv "PHUB_LABELS" or "" } end
+  if not all then return wrong("labels", expected .. " in PHUB_LABELS") end
+  for name, text in next, given or {} do all[name] = text end
+  all.zone = all.zone and all.zone:lower()
+  local has_zone_option = zone_name or given_zone == false
+  if all.zone and has_zone_option and all.zone ~= zone_name then
+    return wrong("labels", ("the label zone=%s contradicts the option zone, or PHUB_ZONE"):format(all.zone))
+  end
+  all.zone = all.zone or zone_name
+  return all
 end
 
 node_options.defaults = DEFAULTS

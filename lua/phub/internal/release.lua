@@ -27,6 +27,10 @@ release.expects_members_before = core.expects_members_before
 ---@type fun(hub: string, since: phub.release): boolean
 release.require = core.require_release
 
+--- True if the hub does so, and may hold what those nodes would misread.
+---@type fun(hub: string, since: phub.release): boolean
+release.refuses_before = core.refuses_before
+
 ---@param version string
 ---@return integer  grows with the major and the minor number
 local function rank(version)

@@ -12,6 +12,7 @@ local extension = require "phub.testing.extension"
 local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local start = require "phub.testing.cluster"
+local labels = require "phub.internal.labels"
 
 ---@class phub.testing
 local testing = {}
@@ -46,11 +47,22 @@ local function is_list_of_names(value)
   return value[1] ~= nil
 end
 
+---@param value any
+---@return boolean
+local function is_list_of_labels(value)
+  if type(value) ~= "table" then return false end
+  for key, each in pairs(value) do
+    if math.type(key) ~= "integer" or labels.check(each) then return false end
+  end
+  return value[1] ~= nil
+end
+
 local CHECKS = {
   nodes = function(v) return not (math.type(v) == "integer" and v >= 0 and v <= 64) and "an integer from 0 to 64" end,
   seed = function(v) return math.type(v) ~= "integer" and "an integer" end,
   node = function(v) return type(v) ~= "table" and "a table of options for node.start" end,
   zones = function(v) return not is_list_of_names(v) and "a list of names" end,
+  labels = function(v) return not is_list_of_labels(v) and 'a list such as { { gpu = "yes" }, {} }' end,
   delays = delays.check,
   real = function(v) return type(v) ~= "boolean" and "true or false" end,
   timeout = function(v) return not (type(v) == "number" and v > 0) and "a number of milliseconds above 0" end,
@@ -64,6 +76,7 @@ local CHECKS = {
 ---@class phub.testing.options
 ---@field nodes? integer  how many, default 3
 ---@field zones? string[]  the nodes get these zones in turn
+---@field labels? phub.labels[]  likewise
 ---@field seed? integer  default: that of `testing.seeds`, else PHUB_SEED, else 1
 ---@field setup? function|{ [1]: string, [2]: string, [3]: any[]? }  runs on each node that starts
 ---@field time? number  what the wall clocks show at first, in ms since 1970

@@ -1,5 +1,7 @@
+#include <stdlib.h>
 #include <string.h>
 
+#include "hub/host/release.h"
 #include "hub/host/state.h"
 #include "hubs/hubs.h"
 #include "hubs/in_memory.h"
@@ -17,12 +19,13 @@ enum {
   F_SLEEP_AFTER,
   F_EXACTLY_ONCE,
   F_KEY_LIFETIME,
+  F_REQUIRES,
   F_DURABLE, /* the last one, where ph_spec_durable puts it */
   F_COUNT = LPH_SPEC_FIELDS
 };
 static const char *const field_names[F_COUNT] = {
-    "id",      "start",       "restart",      "shutdown",     "type",
-    "modules", "sleep_after", "exactly_once", "key_lifetime", "durable"};
+    "id",          "start",        "restart",      "shutdown", "type",   "modules",
+    "sleep_after", "exactly_once", "key_lifetime", "requires", "durable"};
 
 /* Modules whose functions run commands, read files or reach into the interpreter: no start. */
 static const char *const forbidden[] = {"_G",    "bit",     "bit32",  "coroutine", "debug",
@@ -51,6 +54,8 @@ static const char *may_be(const char *key) {
   if (strcmp(key, "exactly_once") == 0) return "exactly_once must be true or false";
   if (strcmp(key, "key_lifetime") == 0)
     return "key_lifetime must be a number of milliseconds, at least 1";
+  if (strcmp(key, "requires") == 0)
+    return "requires must have up to 16 labels, whose values are strings, as in { gpu = \"yes\" }";
   if (strcmp(key, "spec") == 0)
     return "a spec has at most 64 levels of tables, its arguments included";
   return key;
@@ -75,8 +80,9 @@ static int field_of(const char *key, size_t n) {
   return -1;
 }
 
-/* Spreads the table at idx over the F_COUNT slots that begin at `base`. */
-static int spread(lua_State *L, int idx, int base, lph_spec_error *e) {
+/* Spreads the table at idx over the F_COUNT slots that begin at `base`. *given gets a bit for each.
+ */
+static int spread(lua_State *L, int idx, int base, unsigned *given, lph_spec_error *e) {
   lua_pushnil(L);
   while (lua_next(L, idx)) {
     size_t n;
@@ -95,6 +101,7 @@ static int spread(lua_State *L, int idx, int base, lph_spec_error *e) {
       return e->err;
     }
     lua_replace(L, base + f);
+    *given |= 1u << f;
   }
   return 0;
 }
@@ -192,22 +199,67 @@ static int pack_modules(lua_State *L, int idx, ph_buf *out, lph_spec_error *e) {
   return 0;
 }
 
-static int pack_fields(lph_ctx *ctx, lua_State *L, int base, ph_buf *out, lph_spec_error *e) {
-  uint32_t given = 0;
+typedef struct label {
+  ph_key name, value; /* the table keeps them */
+} label;
+
+static int by_name(const void *a, const void *b) {
+  return strcmp(((const label *)a)->name.p, ((const label *)b)->name.p);
+}
+
+/* The case of a zone does not count, and nodes have it in lower case. */
+static void write_label(ph_buf *out, const label *x) {
+  char value[PH_MAX_LABEL];
+  bool is_zone = ph_key_is(&x->name, "zone", strlen("zone"));
+  memcpy(value, x->value.p, x->value.n);
+  for (size_t i = 0; is_zone && i < x->value.n; i++)
+    if (value[i] >= 'A' && value[i] <= 'Z') value[i] += 'a' - 'A';
+  ph_w_str(out, x->name.p, x->name.n);
+  ph_w_str(out, value, x->value.n);
+}
+
+static bool read_label_text(lua_State *L, int idx, ph_key *out) {
+  if (lua_type(L, idx) != LUA_TSTRING) return false;
+  out->p = lua_tolstring(L, idx, &out->n);
+  return out->n > 0 && out->n <= PH_MAX_LABEL;
+}
+
+static int pack_requires(lua_State *L, int idx, ph_buf *out, lph_spec_error *e) {
+  label labels[PH_MAX_LABELS];
+  uint32_t n = 0;
+  if (!lua_istable(L, idx)) return wrong(e, PH_ESPEC, "requires", may_be("requires"));
+  for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1), n++) {
+    bool is_valid = n < PH_MAX_LABELS && read_label_text(L, -2, &labels[n].name) &&
+                    read_label_text(L, -1, &labels[n].value);
+    if (is_valid) continue;
+    lua_pop(L, 2);
+    return wrong(e, PH_ESPEC, "requires", may_be("requires"));
+  }
+  qsort(labels, n, sizeof *labels, by_name);
+  ph_w_map(out, n);
+  for (uint32_t i = 0; i < n; i++) write_label(out, &labels[i]);
+  return 0;
+}
+
+static int pack_fields(lph_ctx *ctx, lua_State *L, int base, unsigned given, ph_buf *out,
+                       lph_spec_error *e) {
   if (!lua_isnil(L, base + F_SLEEP_AFTER) && !lua_toboolean(L, base + F_DURABLE))
     return wrong(e, PH_ESPEC, "sleep_after", "sleep_after needs durable = true");
   if (lua_toboolean(L, base + F_EXACTLY_ONCE) && !lua_toboolean(L, base + F_DURABLE))
     return wrong(e, PH_ESPEC, "exactly_once", "exactly_once needs durable = true");
   if (!lua_isnil(L, base + F_KEY_LIFETIME) && !lua_toboolean(L, base + F_DURABLE))
     return wrong(e, PH_ESPEC, "key_lifetime", "key_lifetime needs durable = true");
-  for (int f = F_START; f < F_COUNT; f++) given += !lua_isnil(L, base + f);
-  ph_w_map(out, given);
+  given &= ~(1u << F_ID);
+  bool has_table = given & 1u << F_REQUIRES && lua_istable(L, base + F_REQUIRES);
+  if (has_table && count_pairs(L, base + F_REQUIRES) == 0) given &= ~(1u << F_REQUIRES);
+  ph_w_map(out, (uint32_t)__builtin_popcount(given));
   for (int f = F_START; f < F_COUNT; f++) {
-    if (lua_isnil(L, base + f)) continue;
+    if (!(given & 1u << f)) continue;
     ph_w_cstr(out, field_names[f]);
-    int err = f == F_START     ? pack_start(ctx, L, base + f, out, e)
-              : f == F_MODULES ? pack_modules(L, base + f, out, e)
-                               : pack_scalar(L, base + f, out, e, field_names[f]);
+    int err = f == F_START      ? pack_start(ctx, L, base + f, out, e)
+              : f == F_REQUIRES ? pack_requires(L, base + f, out, e)
+              : f == F_MODULES  ? pack_modules(L, base + f, out, e)
+                                : pack_scalar(L, base + f, out, e, field_names[f]);
     if (err) return err;
   }
   return out->oom ? wrong(e, PH_ENOMEM, NULL, ph_err_text(PH_ENOMEM)) : 0;
@@ -252,11 +304,12 @@ const char *lph_spec_pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, size
   luaL_checkstack(L, F_COUNT + 12, "child spec");
   lua_settop(L, top + F_COUNT);
   ph_buf_reset(out);
-  int err = spread(L, idx, base, e);
+  unsigned given = 0;
+  int err = spread(L, idx, base, &given, e);
   if (err) named(L, idx, base + F_ID, e);
   const char *id = err ? NULL : check_id(L, base + F_ID, id_len, e);
   if (id && lua_isnil(L, base + F_START)) wrong(e, PH_ESPEC, "start", "start is missing");
-  if (id && !e->err) pack_fields(ctx, L, base, out, e);
+  if (id && !e->err) pack_fields(ctx, L, base, given, out, e);
   lua_settop(L, base);
   if (!e->err) return id;
   if (!e->has_id) lua_pop(L, 1); /* else the id stays for the error */
@@ -366,6 +419,10 @@ int lph_specs_add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph
   if (spec->durable && !may_be_durable(hub->h, id, id_len)) {
     ph_spec_unref(specs, spec);
     return lph_refuse(L, PH_EINCOMPATIBLE, "durable", "a durable child has one instance");
+  }
+  if (spec->required.p && !list && ph_hub_expects_members_before(hub->h, PH_RELEASE_0_11)) {
+    ph_spec_unref(specs, spec);
+    return lph_refuse(L, PH_ENOTSUP, "requires", "upgrade or forget the nodes of 0.10.0 first");
   }
   const char *refusal = spec->exactly_once ? lph_once_refuses_hub(hub->ctx, hub->h) : NULL;
   if (refusal) {

@@ -4,6 +4,7 @@
 #include "hubs/starter.h"
 #include "net/tcp/loop.h"
 #include "node/node.h"
+#include "values/values.h"
 
 static const char event_key = 0;
 
@@ -81,6 +82,20 @@ static int field_tls(lua_State *L, lph_ctx *ctx) {
   return rc < 0 ? lph_error(L, rc, NULL) : 0;
 }
 
+static int set_labels(lua_State *L, lph_ctx *ctx) {
+  char path[LPH_PATH] = "labels";
+  int top = lua_gettop(L), err = 0;
+  ph_buf packed;
+  ph_buf_init(&packed, lph_env(ctx));
+  bool is_table = lua_getfield(L, 1, "labels") == LUA_TTABLE;
+  lua_pushnil(L);
+  if (is_table && lua_next(L, top + 1)) err = lph_pack(ctx, L, top + 1, &packed, path, sizeof path);
+  if (!err) err = ph_node_set_labels(ctx->node, (ph_key){ph_buf_at(&packed), ph_buf_size(&packed)});
+  ph_buf_deinit(&packed);
+  lua_settop(L, top);
+  return err;
+}
+
 /* node_start(config): name, listen, advertise, cookie, times, limits; all checked. Without `listen`
  * the node is hidden: it only asks others (core/cluster/hidden.c). */
 static int node_start(lua_State *L) {
@@ -114,6 +129,10 @@ static int node_start(lua_State *L) {
   ctx->most_threads = (unsigned)field_size(L, "offload_threads");
   ph_loop_time_slice(ph_rt_loop(ctx->rt), field_ms(L, "time_slice"));
   ctx->unyieldable = PH_MS(field_ms(L, "unyieldable_timeout"));
+  if ((rc = set_labels(L, ctx))) {
+    ph_rt_node_end(ctx->rt);
+    return lph_error(L, rc, NULL);
+  }
   rc = lph_signals(ctx);
   if (rc < 0) {
     ph_rt_node_end(ctx->rt);

@@ -272,7 +272,7 @@ describe("phub backup and phub restore", function()
       { bytes:sub(1, -2), "cut off" },
       { bytes .. "\n", "damaged" },
       { bytes:sub(1, middle - 1) .. string.char(bytes:byte(middle) ~ 1) .. bytes:sub(middle + 1), "checksum is wrong" },
-      { bytes:sub(1, 15) .. "\4" .. bytes:sub(17), "has format 4, and this release reads formats up to 3" },
+      { bytes:sub(1, 15) .. "\5" .. bytes:sub(17), "has format 5, and this release reads formats up to 4" },
       { folders.read "spec/samples/storage-3/hub.db", "database of one node" },
       { '{"id": "account:a0", "state": {}}', "no file of phub backup" },
     } do

@@ -8,11 +8,10 @@ void ph__found_end(ph_hub *h, ph_found *f) {
 }
 
 int ph__found_read(ph_hub *h, ph_key id, const ph_db_row *row, ph_found *out) {
-  const char *field = "metadata";
   ph_spec *spec = NULL;
   bool is_packed = ph_value_check(row->a.p, row->a.n) == 0 &&
                    (!row->b.n || ph_value_check(row->b.p, row->b.n) == 0);
-  int err = is_packed ? ph_spec_get(&h->specs, row->a.p, row->a.n, &spec, &field) : PH_ESPEC;
+  int err = is_packed ? ph__spec_receive(h, row->a, &spec) : PH_ESPEC;
   if (err == PH_ENOMEM) return err;
   if (err) {
     ph__setback_note_read(h, id, "its stored spec cannot be read");

@@ -5,6 +5,8 @@
 
 /* States of format 1 stay as they are until the cluster is founded: see format_1.h. */
 unsigned ph__storage_format(const ph_hub *h) {
+  /* 0.10.0 ignores a required release above its own. It would take newer records for damage. */
+  if (ph_hub_refuses_before(h, PH_RELEASE_0_11)) return PH_LABELS_FORMAT;
   return h->durable.cluster.id ? PH_SEGMENTS_FORMAT : 1;
 }
 

@@ -75,7 +75,7 @@ begin
     elsif kinds[i] = 12 then
       outcome := phub.close(h, ns[i], ms[i]);
     elsif kinds[i] = 19 then
-      outcome := phub.convert_4(ms[i] = 1);
+      outcome := phub.convert_to(greatest(ns[i], 4), ms[i] = 1); -- 0.10.0 sends no format.
     elsif kinds[i] = 18 then
       perform phub.set_uptime(h, ns[i], a_bytes[i]);
       continue;

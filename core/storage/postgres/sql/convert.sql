@@ -1,25 +1,26 @@
--- The conversions to formats 3 and 4, which have the tables of format 2. Their records may be ones
--- that 0.3.0 and 0.5.0 would misread, so each begins only when no hub has a session of that release.
+-- The conversions to formats 3, 4 and 5, which have the tables of format 2. Their rows may be ones
+-- that 0.3.0, 0.5.0 and 0.10.0 would misread, so each begins only when no hub has such a session.
 
 -- Release 0.2.0 cannot work beside this one.
 drop function if exists phub.write, phub.read;
+drop function if exists phub.convert_4;
 
 -- Refuses a session that has just been inserted, if its node cannot read the format. The insertion
 -- has waited for a conversion to format 3 that was under way, and the lock waits for a later one.
 create or replace function phub.admit(readable bigint) returns void language plpgsql as $$
 begin
-  if readable < 4 then perform pg_advisory_xact_lock_shared(1885893987); end if;
+  if readable < 5 then perform pg_advisory_xact_lock_shared(1885893987); end if;
   if readable < (select version from phub.format) then
     raise 'the schema phub has format %, which this release of phub cannot read. Upgrade this node',
       (select version from phub.format);
   end if;
 end $$;
 
--- The sessions that keep the schema at its format.
+-- The sessions that keep the schema from a later format.
 create or replace view phub.old_sessions as
   select s.id, encode(name, 'escape') as hub, encode(node, 'escape') as node
   from phub.session s join phub.hub h on h.id = s.hub
-  where s.outcome < (select case when version < 3 then '\x03'::bytea else '\x04' end from phub.format)
+  where s.outcome < (select case when version < 3 then '\x03'::bytea else '\x05' end from phub.format)
     and exists (select from phub.batch where session = s.id);
 
 -- Raises the format to 3 if that is possible now, and returns it. Rewrites no table.
@@ -108,21 +109,28 @@ exception when lock_not_available or insufficient_privilege then
 end $$;
 
 -- PH_DB_CONVERT. Without `insists` it waits for no lock.
-create or replace function phub.convert_4(insists boolean) returns int language plpgsql as $$
+create or replace function phub.convert_to(wanted bigint, insists boolean) returns int
+language plpgsql as $$
 begin
-  if (select version from phub.format) >= 4 then return 1; end if;
+  if (select version from phub.format) >= wanted then return 1; end if;
   if insists then perform pg_advisory_xact_lock(1885893987); end if;
-  if not pg_try_advisory_xact_lock(1885893987) then return 0; end if;
+  if not pg_try_advisory_xact_lock(1885893987) then return 2; end if;
   perform phub.close_silent_sessions();
-  if exists (select from phub.old_sessions) then
+  if exists (select from phub.old_sessions join phub.session s using (id)
+      where s.outcome < substr(int8send(wanted), 8)) then
     if not insists then return 0; end if;
-    raise 'nodes of phub 0.5.0 use this database, and cannot read sealed idempotency keys. '
-      'Upgrade those in the view phub.old_sessions';
+    raise 'nodes of phub % use this database, and cannot read %. '
+      'Upgrade those in the view phub.old_sessions',
+      case wanted when 4 then '0.5.0' else '0.10.0' end,
+      case wanted when 4 then 'sealed idempotency keys' else 'specs with `requires`' end;
   end if;
   if exists (select from pg_publication) then perform phub.identify_format(); end if;
-  update phub.format set version = 4;
+  update phub.format set version = wanted where version < wanted;
   return 1;
-exception when lock_not_available or insufficient_privilege then
+exception when lock_not_available then
+  if insists then raise; end if;
+  return 2;
+when insufficient_privilege then
   if insists then raise; end if;
   return 0;
 end $$;

@@ -91,7 +91,8 @@ end
 ---@return string? problem
 local function write_point(addition, digests, position, is_base)
   local summary, path = addition.summary, addition.workspace .. "/point"
-  local writer <close>, failure = backup_file.create(path, summary.hub, summary.time // 1000, position)
+  local writer <close>, failure =
+    backup_file.create(path, summary.hub, summary.time // 1000, position, false, summary.may_have_requires)
   if not writer then return failure end
   local _, problem = backup_file.scan(addition.workspace .. "/backup", function(entries)
     local changed = digests and digests:changed(entries)

@@ -89,7 +89,7 @@ end
 ---@param path string
 ---@return string? problem
 function Sorted:save(path)
-  local writer <close>, problem = backup_file.create(path, self.hub, self.time, nil, true)
+  local writer <close>, problem = backup_file.create(path, self.hub, self.time, nil, true, self.may_have_requires)
   if not writer then return problem end
   for batch in self:batches() do
     for entries in self:with_bodies(batch, "all") do writer:write(entries) end

@@ -1,7 +1,7 @@
 -- The frame of a backup: its first bytes, which name the format, and blocks with checksums.
 local core = require "phub.core"
 
-local MAGIC, NEWEST_VERSION = "phub backup\n", 3
+local MAGIC, NEWEST_VERSION = "phub backup\n", 4
 local BLOCK_BYTES, DIGEST_BYTES, LENGTH_BYTES = 1 << 20, 32, 4
 
 local blocks = { MAGIC = MAGIC, BYTES = BLOCK_BYTES }

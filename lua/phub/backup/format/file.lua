@@ -5,6 +5,7 @@ local core = require "phub.core"
 local backup_file = {}
 
 local JOINT_VERSION = 3 -- an index, and then an ordinary backup of each hub
+local LABELS_VERSION = 4 -- like 2, but specs may have `requires`
 local HEADER, TRAILER, GAP = ">i8s4", ">i8i8", ">s4s4"
 local POSITION = ">s4s4i8i8B"
 local ENTRY_HEAD_BYTES, LENGTH_BYTES = 9, 4
@@ -23,6 +24,7 @@ backup_file.ENTRY = ">c1i8s4s4s4"
 ---@field time integer  when the backup was taken, in seconds since 1970
 ---@field is_joint? true  the file has other hubs too
 ---@field position? phub.backup.position
+---@field may_have_requires? true
 
 ---@class phub.backup.index  of a joint backup
 ---@field hubs string[]
@@ -115,15 +117,17 @@ end
 ---@param time integer
 ---@param position? phub.backup.position
 ---@param may_have_segments? boolean  without these and a position, the file has format 1, which 0.5.0 reads
+---@param may_have_requires? boolean  then 0.10.0 refuses the file, instead of taking it for damaged
 ---@return phub.backup.writer?
 ---@return string? problem
-function backup_file.create(path, hub, time, position, may_have_segments)
+function backup_file.create(path, hub, time, position, may_have_segments, may_have_requires)
   local header = HEADER:pack(time, hub)
   if position then
     header = header .. POSITION:pack(position.name, position.previous, position.cluster, position.first_kept,
       position.is_incomplete and 1 or 0)
   end
-  return open_writer(path, "wb", (position or may_have_segments) and 2 or 1, header, may_have_segments)
+  local version = (position or may_have_segments) and 2 or 1
+  return open_writer(path, "wb", may_have_requires and LABELS_VERSION or version, header, may_have_segments)
 end
 
 --- Begins a joint backup. `append` then adds these hubs, in this order and with this time.
@@ -143,9 +147,12 @@ end
 ---@param path string
 ---@param hub string
 ---@param time integer
+---@param may_have_requires? boolean
 ---@return phub.backup.writer?
 ---@return string? problem
-function backup_file.append(path, hub, time) return open_writer(path, "ab", 2, HEADER:pack(time, hub), true) end
+function backup_file.append(path, hub, time, may_have_requires)
+  return open_writer(path, "ab", may_have_requires and LABELS_VERSION or 2, HEADER:pack(time, hub), true)
+end
 
 -- ---- reading -------------------------------------------------------------------------------------
 
@@ -198,6 +205,7 @@ local function read_first_block(reader)
   if not block then return nil, failure end
   local ok, first = pcall(version == JOINT_VERSION and unpack_index or unpack_header, block)
   if not ok then return nil, "the file is damaged" end
+  if version == LABELS_VERSION then first.may_have_requires = true end
   return first
 end
 
@@ -261,7 +269,8 @@ local function read_body(reader, header, each)
   local ok, children, states, gaps = pcall(unpack_trailer, trailer)
   if not ok then return nil, "the file is damaged" end
   return { hub = header.hub, time = header.time, position = header.position, children = children, states = states,
-    gaps = gaps, is_joint = header.is_joint, identity = ((">i8"):unpack(reader.previous)) }
+    gaps = gaps, is_joint = header.is_joint, may_have_requires = header.may_have_requires,
+    identity = ((">i8"):unpack(reader.previous)) }
 end
 
 --- Checks only the trailer, except in a pipe.

@@ -7,6 +7,7 @@ local instant = require "phub.backup.node.instant"
 local make_plan = require "phub.backup.node.plan"
 local postgres = require "phub.backup.node.postgres"
 local readiness = require "phub.hub.readiness"
+local release = require "phub.internal.release"
 local sessions = require "phub.backup.node.sessions"
 local stamps = require "phub.backup.node.stamps"
 
@@ -39,6 +40,7 @@ function questions.hubs()
       status.writes_several = true
       status.marks_restores = true
       status.shares_snapshots = true
+      status.may_have_requires = release.refuses_before(hub.hub_id, release.V0_11)
       status.are_hubs_changing = readiness.are_hubs_changing()
       status.absent = core.hub_absent_members(hub)
       status.restore_wait = core.restore_wait(hub)

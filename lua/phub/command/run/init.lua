@@ -1,4 +1,5 @@
 local command = require "phub.command"
+local labels = require "phub.internal.labels"
 local settings = require "phub.command.base.settings"
 
 local STOP_MS = 85000     -- for a node to leave: longer than a graceful shutdown takes by default
@@ -49,6 +50,16 @@ local function name_of(given)
   return name:find "@" and name or ("%s@%s"):format(name, host_of(given.listen))
 end
 
+--- The labels of --label or PHUB_LABELS, with the zone.
+---@return phub.labels?
+---@return string? problem
+local function read_labels(given)
+  local named, expected = labels.parse(given.label or {})
+  if not named then return nil, "--label: " .. expected end
+  local all, err = require "phub.internal.node_options".read_labels(given.label and named, given.zone)
+  return all, err and err.message
+end
+
 local function run_one(given, program)
   local secrets, problem = settings.read()
   if not secrets then return command.misused(problem) end
@@ -59,6 +70,7 @@ local function run_one(given, program)
     name = name_of(given), listen = given.listen, advertise = given.advertise, join = given.join,
     cookie = secrets.cookie, tls = secrets.tls, heartbeat_timeout = tonumber(given[TIMEOUT]),
     exit_when_replaced = true, zone = given.zone, shell = given.shell,
+    labels = given.label and labels.parse(given.label),
     max_key_memory = given[KEY_MEMORY] and math.tointeger(given[KEY_MEMORY] * MIB),
     offload_threads = math.tointeger(tonumber(given[THREADS])),
     max_segment = math.tointeger(tonumber(given[SEGMENT])),
@@ -102,6 +114,7 @@ local function spec_of(given, i, names, env, launcher)
   add_option(words, "name", names[i])
   for _, name in ipairs(ADDRESSES) do add_option(words, name, address_of(given, name, i)) end
   add_option(words, "zone", given.zone)
+  for _, label in ipairs(given.label or {}) do add_option(words, "label", label) end
   add_option(words, "shell", given.shell)
   for name, value in pairs(launcher.node_options(i)) do
     for _, each in ipairs(type(value) == "table" and value or { value }) do add_option(words, name, each) end
@@ -151,8 +164,8 @@ end
 ---@return boolean
 local function lacks_zone(given)
   if (tonumber(given.n) or 1) <= 1 or not given.join then return false end
-  local zone, err = require "phub.internal.node_options".read_zone(given.zone)
-  return not zone and not err
+  local all = read_labels(given)
+  return all ~= nil and not all.zone
 end
 
 local function run_several(given, count, launcher)
@@ -200,6 +213,8 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     join = { value = "ADDRESS", several = true, help = "the name or address of a node to join; may be repeated" },
     [TIMEOUT] = { value = "MS", help = "how long a node may be silent (default: 8000; 2000 suits one data centre)" },
     zone = { value = "NAME", help = "what fails together with this node, such as its host (default: PHUB_ZONE)" },
+    label = { value = "NAME=VALUE", several = true,
+      help = "a label of this node, which children can require; may be repeated (default: PHUB_LABELS)" },
     [KEY_MEMORY] = { value = "MIB", help = "refuse new idempotency keys while a node has this many MiB of them" },
     [THREADS] = { value = "COUNT", help = "how many calls of process.offload may run at once (default: 4)" },
     [SEGMENT] = { value = "BYTES", help = "the size of TCP segments between hosts (default: 1220)" },
@@ -229,9 +244,9 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     if not segment or segment < 536 or segment > 32767 then
       return command.misused "--max-segment: a number of bytes from 536 to 32767 expected"
     end
-    local zone, err = require "phub.internal.node_options".read_zone(given.zone)
-    if err then return command.misused(err.message) end
-    given.zone = zone
+    local all, mistake = read_labels(given)
+    if not all then return command.misused(mistake) end
+    given.zone = all.zone
     local program, problem = launcher.load(given[1])
     if not program then return command.misused(problem) end
     if not given.n then return run_one(given, program) end

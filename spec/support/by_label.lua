@@ -1,4 +1,4 @@
--- Placement by label. A child that was started with `metadata = { needs = "gpu" }` runs on nodes with names such as
+-- A custom distribution strategy. A child that was started with `metadata = { needs = "gpu" }` runs on nodes with names such as
 -- gpu1@... or gpu-two@... All other children run on any node.
 local consistent_hashing = require "phub".strategy.distribution.consistent_hashing
 
