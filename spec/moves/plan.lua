@@ -11,11 +11,12 @@ local plans = {}
 plans.FEATURES = {
   latency = 0.7, handover = 0.75, hot_swap = 0.5, quorum = 0.2, postgresql = 0.2, directory = 0.15,
   max_defer_time = 0.3, turns_durable = 0.3, crowd = 0.02, confirms = 0.5, finishers = 0.7, strain = 0.3,
+  labels = 0.4,
 
   durable = 0.4, static = 0.25, traps = 0.6, slow_callbacks = 0.35, slow_terminate = 0.3, start_waits = 0.25,
   converts = 0.5, init_timer = 0.6, ticks = 0.5, timers = 0.6, init_topic = 0.3, later_topics = 0.3, info = 0.3,
   defers = 0.25, stays = 0.2, announces = 0.3, asks_own_hub = 0.2, asks_other_hub = 0.1,
-  start_retries = 0.1,
+  start_retries = 0.1, requires = 0.7,
 
   overlap = 0.5, short_timeout = 0.2, slow_start = 0.2, very_slow_start = 0.03, failing_start = 0.1,
   failing_handover = 0.1, hanging_start = 0.03, stops = 0.12, restarts = 0.12,
@@ -130,11 +131,7 @@ local function draw_finale()
   return step
 end
 
----@param skip? table<string, true>  features and steps
-function plans.draw(seed, skip)
-  math.randomseed(seed)
-  skipped = skip or {}
-  if maybe "strain" then return strain.draw(seed, skipped) end
+local function draw_gracefully(seed)
   local plan = {
     seed = seed,
     nodes = math.random(2, 4),
@@ -169,6 +166,19 @@ function plans.draw(seed, skip)
   return plan
 end
 
+local function draw_labels(plan)
+  plan.labels = maybe("labels", { group = "a" })
+  for _, id in ipairs(plan.ids) do plan.children[id].requires = maybe "requires" and plan.labels end
+  return plan
+end
+
+---@param skip? table<string, true>  features and steps
+function plans.draw(seed, skip)
+  math.randomseed(seed)
+  skipped = skip or {}
+  return draw_labels(maybe "strain" and strain.draw(seed, skipped) or draw_gracefully(seed))
+end
+
 --- The spec of a child. Every other version of the static list changes the specs that keep their state by that.
 function plans.spec_of(child, version)
   local spec = {
@@ -177,6 +187,7 @@ function plans.spec_of(child, version)
     restart = child.restart,
     durable = child.durable or nil,
     shutdown = child.shutdown,
+    requires = child.requires,
   }
   if child.static and version % 2 == 0 then
     if child.durable then spec.shutdown = 31000 end

@@ -32,6 +32,7 @@ function steps.migrate.run(run, step, request)
   local target = run:member(step.target)
   run:trouble(target, step.trouble)
   request.target = target.name
+  request.is_qualified = run:count_qualified { target } == 1
   for _, id in ipairs { step.child, table.unpack(step.jobs) } do
     request.child = id
     run:request(run:member(step.node), request)
@@ -70,7 +71,7 @@ end
 steps.roll = { weight = 1 }
 function steps.roll.run(run, step)
   run:settle()
-  if #run.members <= run.plan.min_members then run:join() end
+  if #run.members <= run.plan.min_members or run:count_qualified(run.members) < 2 then run:join() end
   changes[step.change](run.plan)
   run:note { kind = "roll", change = step.change }
   for _, node in ipairs { table.unpack(run.members) } do

@@ -32,6 +32,7 @@ local FOUNDING_MS = 6000 -- the founding of a cluster extends timeouts
 ---@field hubs plain.hub[]
 ---@field is_gentle boolean  nodes and hubs end only gracefully, and no link fails
 ---@field has_anchor boolean  the first node and its hubs never end, so some node remembers each child
+---@field groups string[]  the values of the label `group`, which the nodes get in turn. Each has one that runs children
 ---@field actions string[]  each name as often as its weight
 ---@field faults string[]  likewise
 ---@field requests string[]  likewise
@@ -88,6 +89,12 @@ local function hook_keys()
   return keys
 end
 
+--- The labels of the node with that number.
+---@param plan plain.plan
+function plans.labels_of(plan, number)
+  return { group = plan.groups[1] and plan.groups[(number - 1) % #plan.groups + 1] }
+end
+
 ---@param skipped? table<string, true>  names of entries
 ---@return plain.plan
 function plans.draw(seed, skipped)
@@ -117,6 +124,7 @@ function plans.draw(seed, skipped)
   plan.actions = mixture(entries.actions, plan, skipped, function() return pick(0, 0, 1, 1, 3) end)
   plan.faults = mixture(entries.faults, plan, skipped, one)
   plan.requests = mixture(entries.requests, plan, skipped, one)
+  plan.groups = chance(0.5) and { "a", plan.nodes > 1 and "b" or nil } or {}
   return plan
 end
 

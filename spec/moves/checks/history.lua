@@ -4,6 +4,7 @@ History.__index = History
 
 local OWN_KINDS = {
   "init", "callback", "terminate", "sent", "stop", "restart", "migrate", "placed", "final", "hang", "loss",
+  "misplaced",
 }
 local NODE_KINDS = { "leave", "drain", "undrain", "roll", "published", "defer", "probe", "finished", "final_job" }
 

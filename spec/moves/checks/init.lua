@@ -40,6 +40,9 @@ function checks.judge(plan, journal)
     table.insert(failures, ("%s: %s at %.1f ms: %s"):format(rule, subject, entry.at, format:format(...)))
   end
   local histories, node_entries = History.split(plan, journal, fail)
+  for _, history in ipairs(histories) do
+    if history.misplaced[1] then fail("labels", history.misplaced[1], "starts on a node without its labels") end
+  end
   if plan.pace then
     survival.check_leaves(plan, node_entries.leave, fail)
     for _, history in ipairs(histories) do survival.check_child(history) end

@@ -28,7 +28,9 @@ local function check_restart(history, restart)
 end
 
 local function is_migration_true(history, migration, place)
+  local is_barred = history.child.requires and not migration.is_qualified
   if migration.result then return migration.after == migration.target and place == migration.target end
+  if migration.code == "invalid_placement" then return is_barred and place == migration.before end
   local is_target_drained = migration.code == "node_not_found" and history.drain[1]
   if not (migration.timeout or migration.trouble or is_target_drained) then return false end
   local may_complete_later = history.child.stays or (migration.trouble and migration.timeout)

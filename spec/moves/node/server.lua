@@ -162,6 +162,8 @@ end
 
 local function start(id)
   local child = here.plan.children[id]
+  local is_misplaced = child.requires and phub.node.labels().group ~= child.requires.group
+  if is_misplaced then here.note { kind = "misplaced", child = id } end
   if child.is_process then return start_process(id) end
   local trouble = not child.is_service and not here.plan.pace and here.trouble()
   if trouble == "start" then return nil, "trouble" end

@@ -86,7 +86,7 @@ return {
     calls.make("phub." .. name, WAITS[name] or 0, program.hub().id, pick(program.id(), "s", "tag"))
   end },
   { name = "list", run = function()
-    local name = pick("process_list", "registry_dump", "which_children", "nodes", "is_locked", "ask_again")
+    local name = pick("process_list", "registry_dump", "which_children", "nodes", "labels", "is_locked", "ask_again")
     calls.make("phub." .. name, WAITS[name] or 0, program.hub().id)
   end },
   { name = "list_all", run = function()

@@ -19,7 +19,8 @@ local LISTS = {
   ["phub.tag_query"] = "timeout storage_failed",
   ["phub.metadata_query"] = "timeout storage_failed",
   ["phub.restart_child"] = "no_child invalid_child_spec invalid_placement timeout partitioned noconnection",
-  ["phub.migrate_child"] = "no_child node_not_found start_failed timeout incompatible_strategies partitioned",
+  ["phub.migrate_child"] = "no_child node_not_found start_failed timeout incompatible_strategies partitioned " ..
+    "invalid_placement",
   ["phub.drain"] = "incompatible_strategies no_target_nodes partitioned undrained",
   ["phub.call"] = MESSAGES,
   ["phub.cast"] = MESSAGES,

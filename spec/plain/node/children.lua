@@ -4,6 +4,7 @@ local draw = require "spec.plain.draw"
 local marks = require "spec.plain.node.marks"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
+local report = require "spec.plain.report"
 
 local gen_server, process = phub.gen_server, phub.process
 local act, chance, pick = program.act, draw.chance, draw.pick
@@ -107,7 +108,11 @@ function START.supervisor()
   }
 end
 
+---@param kind string  may end with the group that the child requires, as in "server@a"
 function children.start(kind, traps, is_of_hub, ...)
+  local group = kind:match "@(.*)"
+  kind = kind:match "^[^@]*"
+  if group and phub.node.labels().group ~= group then report.fail("a child of group %s starts here", group) end
   if is_of_hub then marks.check(...) end
   act "borrowed"
   local pid, err = START[kind](traps)
@@ -117,6 +122,14 @@ function children.start(kind, traps, is_of_hub, ...)
 end
 
 children.start_static = children.start
+
+--- A guided child could come to require what its absent nodes lack, and would rightly wait for ever.
+local function require_group(hub, spec, group)
+  if not group or hub.is_guided then return spec end
+  spec.requires = { group = group }
+  spec.start[3][1] = spec.start[3][1] .. "@" .. group
+  return spec
+end
 
 --- A spec for this hub.
 ---@param kind? string  default: a random one
@@ -130,12 +143,15 @@ function children.spec(hub, id, kind)
     spec.durable = true
     spec.sleep_after = pick(1000, 2000, nil)
   end
-  return spec
+  local groups = program.plan.groups
+  return require_group(hub, spec, groups[1] and chance(0.6) and draw.one(groups))
 end
 
 --- The same on all nodes.
 function children.static_spec(hub, id)
-  return { id = id, start = { MODULE, "start_static", { "server", true, true } }, durable = hub.durable > 0.5 or nil }
+  local spec = { id = id, start = { MODULE, "start_static", { "server", true, true } } }
+  spec.durable = hub.durable > 0.5 or nil
+  return require_group(hub, spec, program.plan.groups[1])
 end
 
 --- Adds a `child_mapping` to the start options if the hub needs one.

@@ -6,6 +6,7 @@ local entries = require "spec.plain.entries"
 local jobs = require "spec.plain.node.jobs"
 local marks = require "spec.plain.node.marks"
 local phub = require "phub"
+local plans = require "spec.plain.plan"
 local program = require "spec.plain.node.program"
 local readiness = require "phub.hub.readiness"
 local report = require "spec.plain.report"
@@ -51,6 +52,7 @@ local function start_node()
   local plan = program.plan
   calls.make("node.start", 0, {
     name = plan.names[program.number], join = plan.names, heartbeat_timeout = plan.heartbeat, time_slice = 1,
+    labels = plans.labels_of(plan, program.number),
   })
 end
 

@@ -86,7 +86,10 @@ end
 
 -- ---- The other kinds
 
-local function belongs_to(_, hub, ids, instances, nodes) return hashing:belongs_to(hub, ids, instances, nodes) end
+-- Children that require labels need fallbacks.
+local function belongs_to(_, hub, ids, instances, nodes)
+  return hashing:belongs_to(hub, ids, program.plan.groups[1] and #nodes or instances, nodes)
+end
 
 local function propagate(_, hub, changes)
   for _, node in ipairs(hub:nodes() or {}) do hub:sync_send(node, changes) end
