@@ -195,10 +195,20 @@ static int topic_subscribers(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {
-    {"subscribe", topic_subscribe_checked}, {"subscribe_buffered", topic_subscribe_buffered},
-    {"unsubscribe", topic_unsubscribe},     {"publish", topic_publish},
-    {"subscribers", topic_subscribers},     {NULL, NULL}};
+static int topic_has_subscribers(lua_State *L) {
+  size_t n;
+  const char *name = check_name(L, &n);
+  lua_pushboolean(L, ph_subscribers_next(&lph_get(L)->node->topics, name, n, &(ph_subscribers){0}));
+  return 1;
+}
+
+static const luaL_Reg functions[] = {{"subscribe", topic_subscribe_checked},
+                                     {"subscribe_buffered", topic_subscribe_buffered},
+                                     {"unsubscribe", topic_unsubscribe},
+                                     {"publish", topic_publish},
+                                     {"subscribers", topic_subscribers},
+                                     {"has_subscribers", topic_has_subscribers},
+                                     {NULL, NULL}};
 
 void lph_open_topic(lph_ctx *ctx, lua_State *L) {
   ctx->packed.env = ctx->env;

@@ -14,7 +14,7 @@ local LAG_MS = 10000 -- between the time in an old backup and the clock of its c
 
 -- On a node: notes when the first wait of each task ends, and whether the task is suspended before it waits or acts.
 local function observe()
-  local core, idle = require "phub.core", require "phub.app.once.effects.idle"
+  local core, idle = require "phub.core", require "phub.app.once.effects.sleeps.idle"
   local failure, shutdown = require "phub.app.once.failure", require "phub.app.once.base.shutdown"
   local outbox, commit = require "phub.app.once.delivery.outbox", require "phub.app.once.commit"
   _G.first, _G.last = {}, {}

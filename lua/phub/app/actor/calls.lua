@@ -15,7 +15,7 @@ local calls = {}
 ---@field caller? string  what actor.caller() returns in the method
 ---@field cast? boolean  do not wait for the method
 
----@class phub.actor.send_options : phub.actor.call_options  what phub's own callers may add
+---@class phub.actor.send_options : phub.actor.call_options, phub.actor.read_limit  what phub's own callers may add
 ---@field origin? phub.once.origin  by default that of the calling code
 ---@field ttl? number  ms. A call that waits for longer on a busy node is dropped: `timeout` with waiting = "overload"
 
@@ -56,7 +56,7 @@ local function transmit(def, spec, message, options)
   local plan = def.plans[message[1]]
   if plan and plan.is_reader then
     message.origin = options.origin or once.origin()
-    return readers.call(def, spec.id, message, options.timeout)
+    return readers.call(def, spec.id, message, options.timeout, options.asker and options)
   end
   if options.key then return once.call_with_key(hub_call, HUB, spec, message, options) end
   message.origin = options.origin or once.entered_origin()

@@ -1,5 +1,6 @@
 -- Runs many readers on one commit, for watches (doc/dev/live_design.md). An actor with rows is read on its node, with
 -- one checkpoint for the batch. Any other is read on the calling node.
+local commits = require "phub.app.actor.state.commits"
 local core = require "phub.app.core"
 local find_observers = require "phub.app.actor.base.find_observers"
 local format = require "phub.app.rows.format"
@@ -8,8 +9,6 @@ local pieces = require "phub.app.actor.base.pieces"
 local readers = require "phub.app.actor.readers"
 local registry = require "phub.app.actor.base.registry"
 local states = require "phub.app.actor.state.states"
-local stores = require "phub.app.rows.store"
-local transactions = require "phub.app.rows.transaction"
 
 --- After MS or MAX_BYTES, a batch begins no further run. A run is killed after MS, or in a slow batch after SLOW_MS.
 local read_batches = { MS = 50 }
@@ -41,11 +40,7 @@ local WAKE_MS = 1000
 ---@class phub.actor.batch_source
 ---@field def phub.actor.definition
 ---@field name string
----@field packed string|false
----@field transaction? phub.rows.transaction
----@field is_intact fun(): boolean  false once the rows are lost with the actor's process
-
-local function always() return true end
+---@field commit phub.actor.commit
 
 -- actor.caller() reads the field `caller`, so other readers and methods pay nothing for this.
 local Reader = { __index = function(reader, field)
@@ -72,21 +67,21 @@ end
 ---@param source phub.actor.batch_source
 ---@param reads phub.actor.batch_read[]
 local function work(worker, source, reads)
-  local def, deadline, bytes = source.def, core.now() + read_batches.MS, 0
+  local def, transaction, deadline, bytes = source.def, source.commit.transaction, core.now() + read_batches.MS, 0
   local _ <close> = find_observers.add(function(place)
     local reader = worker.reader
     if reader and not reader.find then reader.find = { place = place } end
   end)
   for i, read in ipairs(reads) do
     if def.readers and def.readers[read.message[1]] then
-      if source.transaction then source.transaction:detach() end
-      local reader = { def = def, name = source.name, transaction = source.transaction, read = read }
+      if transaction then transaction:detach() end
+      local reader = { def = def, name = source.name, transaction = transaction, read = read }
       reader.began = core.now()
       local message = core.copy(read.message)
       message.caller = read.caller or nil
       message.origin = { kind = read.caller and "user" or "backend", name = message.caller }
       worker.reader = setmetatable(reader, Reader)
-      local outcome = readers.run_watched(reader, source.packed, message, source.is_intact)
+      local outcome = readers.run_watched(reader, source.commit, message)
       worker.reader = nil
       if not outcome then return end
       worker.runs[i] = run_of(reader, outcome)
@@ -128,7 +123,6 @@ end
 
 local function not_here() return nil, core.error("noproc", "the actor does not run") end
 
---- As for a single reader, a checkpoint shows that the saved state is committed, and that no other node has the actor.
 ---@param id string
 ---@param reads phub.actor.batch_read[]
 ---@param is_slow boolean
@@ -138,21 +132,15 @@ local function run_here(id, reads, is_slow, known)
   local def, name = registry.parse_id(id)
   local pid = core.get_pid(registry.HUB, id)
   local child = pid and once.instance_of(pid)
-  local packed = child and not child.ended and core.once_saved_state(pid)
-  if not (def and name and child and packed) then return not_here() end
-  local instance = child.state
+  local commit <close> = def and child and commits.take(def, child)
+  local packed = commit and commit.packed
+  if not (commit and packed) then return not_here() end
   local summary = core.once_saved_record(pid, format.SUMMARY)
   if summary == false then return not_here() end
-  instance.store = instance.store or stores.new(pid)
-  local transaction = transactions.new(instance.store, def --[[@as phub.rows.rules]], always)
-  local _ <close> = instance.store:keep_for(transaction)
-  local function is_intact() return child.state == instance and once.instance_of(pid) == child end
-  local source = { def = def, name = name, packed = packed, transaction = transaction, is_intact = is_intact }
   local revision = core.state_revision(packed, summary and core.state_pack(summary))
-  local answer, err = run_on(source, revision, reads, is_slow)
+  local answer, err = run_on({ def = def, name = name, commit = commit }, revision, reads, is_slow)
   if not answer then return nil, err end
-  local is_committed = once.perform_read(function() return child:checkpoint() --[[@as any]] end, WAIT_MS) == true
-  if not is_committed then return not_here() end
+  if not commit:confirm(WAIT_MS) then return not_here() end
   if known and known ~= revision then answer.packed = packed end
   return answer
 end
@@ -202,12 +190,11 @@ function read_batches.run(def, name, packed, reads, is_slow)
   if packed == nil then packed, err = states.fetch(def, name, WAIT_MS) end
   if packed == nil then return nil, err end
   local revision = packed and core.state_revision(packed) or ""
-  if packed and def.rows and core.state_record(packed, format.SUMMARY) then
-    answer, err = run_at_actor(registry.id(def, name), reads, is_slow, def.allow_takes_state and revision or false)
+  local commit = commits.of_fetched(def, packed)
+  if commit then
+    answer, err = run_on({ def = def, name = name, commit = commit }, revision, reads, is_slow)
   else
-    local transaction = def.rows and transactions.new(stores.EMPTY, def --[[@as phub.rows.rules]], always)
-    local source = { def = def, name = name, packed = packed, transaction = transaction, is_intact = always }
-    answer, err = run_on(source, revision, reads, is_slow)
+    answer, err = run_at_actor(registry.id(def, name), reads, is_slow, def.allow_takes_state and revision or false)
   end
   if answer and answer.revision == revision then answer.packed = packed end
   return answer, err

@@ -137,8 +137,9 @@ end
 
 ---@param instance phub.actor.instance
 ---@param message phub.actor.message
+---@param run phub.once.run
 ---@return phub.actor.reply
-local function perform(instance, message)
+local function perform(instance, message, run)
   local plan = type(message) == "table" and instance.def.plans[message[1]]
   local is_ordinary = plan and message.n and not (message.task or message.is_presence)
   local reply = not is_ordinary and intercept(instance, message)
@@ -147,26 +148,10 @@ local function perform(instance, message)
   local lacks_actor = plan.needs_actor and not instance.data
   -- A journal with an effect has begun before the type had `reads` or `created_by`, and has to be completed.
   if (plan.is_reader or lacks_actor) and not once.effects() then
-    once.run():skip_receipt()
+    run:skip_receipt()
     return plan.is_reader and readers.handle(instance.def, message) or messages.NO_ACTOR
   end
   return call_method(instance, plan, message)
-end
-
-local function run(instance, message)
-  instance.data = data_of(instance)
-  local reply, call = perform(instance, message), instance.call
-  if call and not call.reply then call.reply = reply end
-  instance.has_refused = reply.reason ~= nil or reply.cancelled == true
-  local has_records = instance.transaction or instance.records or instance.history
-  if has_records or not instance.data then once.run():mark() end
-  return reply
-end
-
--- Nobody receives the refusal of a cast or a timer, so it is logged.
-local function run_unanswered(instance, message)
-  local reply = run(instance, message)
-  if reply.reason ~= nil then log_refusal(instance, message, reply, reply.reason) end
 end
 
 local function timer_message(event)
@@ -184,13 +169,6 @@ local function renew(instance, event)
   local is_replayed = replayed and replayed.event[2] == name and replayed.event[3] == note
   if not is_replayed then return schedules.renew(name, note) end
   if replayed.fired_at then schedules.renew(name, note, replayed.fired_at) end
-end
-
-local function handle_info(instance, event)
-  local message = timer_message(event)
-  if not message then return mistakes.warn_of_message(instance.def, event) end
-  renew(instance, event)
-  run_unanswered(instance, message)
 end
 
 -- A run that has refused or was abandoned does not end its schedule, unless a deploy has removed the method.
@@ -236,25 +214,70 @@ local function new_call(instance, once_run, value, id)
     began_at = once_run.began_at, is_hidden = is_own and true or nil }
 end
 
--- While nobody looks, a call or a cast is only counted.
-local function run_began(instance, once_run, value, id)
-  local def = instance.def
-  if def.counters and not (observers.list[1] or def.history or once_run.message.callback == "handle_info") then
-    instance.counters, instance.began_at = type(value) == "table" and def.counters[value[1]], once_run.began_at
-    if instance.counters then return end
-  end
-  local call = new_call(instance, once_run, value, id)
+local function begin_call(instance, run, value, id)
+  local def, call = instance.def, new_call(instance, run, value, id)
   instance.call = call
   if not call then return end
   if def.history and not instance.history then instance.history = history.new(data_of(instance) or def.state) end
   observers.begin(call)
 end
 
-local function run_saved(instance)
-  local call, method = instance.call, instance.counters
-  instance.call, instance.counters = false, false
-  if method then counters.add(method, instance.has_refused and "refused" or "ok", core.now() - instance.began_at) end
-  if call then observers.finish(call) end
+-- Observers must not be intercepted, and see no rehearsal.
+local function observe(instance, run, value)
+  if run.rehearses then return end
+  if instance.def.is_hidden then run:mark() end -- so that its state stays unpacked: see idle_states.lua
+  core.once_intercept(false)
+  local begin = instance.def.begin_call or begin_call
+  begin(instance, run, value, (select(2, core.once_child())))
+  core.once_intercept(true)
+end
+
+---@param instance phub.actor.instance
+---@param message phub.actor.message
+---@param run phub.once.run
+---@return phub.actor.reply
+local function run_message(instance, message, run)
+  if type(instance.data) == "string" then instance.data = data_of(instance) end
+  local reply, call = perform(instance, message, run), instance.call
+  if call and not call.reply then call.reply = reply end
+  instance.has_refused = reply.reason ~= nil or reply.cancelled == true
+  local has_records = instance.transaction or instance.records or instance.history
+  if has_records or not instance.data then run:mark() end
+  return reply
+end
+
+-- While nobody looks, a call is only counted.
+local function handle_call(instance, message, run)
+  local def = instance.def
+  local is_observed = observers.list[1] or def.history or def.is_hidden or run.rehearses
+  local method = not is_observed and def.counters and type(message) == "table" and def.counters[message[1]]
+  if method then
+    instance.counters, instance.began_at = method, run.began_at
+  else
+    observe(instance, run, message)
+  end
+  return run_message(instance, message, run)
+end
+
+-- Nobody receives the refusal of a cast or a timer, so it is logged.
+local function leave_unanswered(instance, message, reply)
+  if reply.reason ~= nil then log_refusal(instance, message, reply, reply.reason) end
+  return core.noreply
+end
+
+local function handle_cast(instance, message, run)
+  return leave_unanswered(instance, message, handle_call(instance, message, run))
+end
+
+local function handle_info(instance, event, run)
+  local message = timer_message(event)
+  observe(instance, run, event)
+  if not message then
+    mistakes.warn_of_message(instance.def, event)
+    return core.noreply
+  end
+  renew(instance, event)
+  return leave_unanswered(instance, message, run_message(instance, message, run))
 end
 
 local function run_failed(instance, reason, ...)
@@ -269,17 +292,27 @@ end
 server.timer_message, server.describe_message, server.new_call = timer_message, describe_message, new_call
 
 -- Forgets what the last method has left in the instance.
-local function reset(instance, saved)
+local function reset(instance, data)
   instance.records, instance.task_changes, instance.ids = nil, nil, nil
   if instance.timer_totals then instance.timer_totals, instance.schedules = nil, nil end
   instance.is_deleted, instance.refusal, instance.transaction = false, nil, nil
-  instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
+  instance.data = data
 end
 
+local function adopt(instance, saved) reset(instance, saved ~= nil and states.adopt(instance.def, saved) or nil) end
+
 local function set_saved_state(instance, packed)
-  if not idle_states.stays_packed(instance.def, packed) then return reset(instance, core.once_unpack(packed)) end
-  reset(instance, nil)
-  instance.data = packed
+  if idle_states.stays_packed(instance.def, packed) then return reset(instance, packed) end
+  adopt(instance, core.once_unpack(packed))
+end
+
+local function run_saved(instance, run, packed, has_changed)
+  local call, method = instance.call, instance.counters
+  instance.call, instance.counters = false, false
+  if not run.is_marked then reset(instance, packed) end
+  if method then counters.add(method, instance.has_refused and "refused" or "ok", core.now() - run.began_at) end
+  if call then observers.finish(call) end
+  if has_changed and not instance.def.is_hidden then notices.announce(instance) end
 end
 
 -- No method may follow a move, or the wake-up by a reader.
@@ -319,7 +352,7 @@ end
 -- The previous instance may have crashed between a commit and its notice.
 local function restore(instance, saved)
   if migrated_states[saved] then instance.is_migrated = true end
-  reset(instance, saved)
+  adopt(instance, saved)
   instance.history = nil
   notices.announce(instance)
 end
@@ -354,8 +387,8 @@ function server.module(def)
       core.once_set_actor()
       return context.new(def)
     end,
-    handle_call = run,
-    handle_cast = run_unanswered,
+    handle_call = handle_call,
+    handle_cast = handle_cast,
     handle_info = handle_info,
     prepare_handover_state = data_of,
     alter_handover_state = restore,
@@ -367,14 +400,13 @@ function server.module(def)
     startable_since = startable_since,
     obstacle = function(_, origin) return origin and answers.obstacle(def, origin.answers) end,
     code_digest = function() return code.digest(def) end,
-    run_began = run_began,
+    takes_runs = true,
     run_saved = run_saved,
     run_failed = run_failed,
     timer_replayed = timer_replayed,
     timer_discarded = timer_discarded,
     lacks_room = room.is_lacking,
     drops_topics = not def.is_hidden,
-    may_change_from = false,
     set_saved_state = set_saved_state,
     state_loaded = state_loaded,
     fields_of = function(instance) return instance.fields end,
@@ -391,7 +423,7 @@ function server.module(def)
     rehearsed_difference = rehearsed_difference,
     place_of = place_of,
     is_empty = function(instance) return instance.data == nil end,
-    state_changed = notices.announce,
+    state_ended = not def.is_hidden and notices.announce or nil,
     refusal_of = helpers.refusal_of,
     visible_state = visible_state,
     describe_message = describe_message,

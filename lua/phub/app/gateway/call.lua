@@ -28,10 +28,6 @@ local call = {
 ---@field is_one_way? true  nobody gets the result
 ---@field is_json? true  the result is its JSON text already
 
---- By a reader's plan. Asking for JSON makes the message larger, which pays only for tables.
----@type table<table, true>
-local returns_tables = setmetatable({}, { __mode = "k" })
-
 local MAX_KEY = 128
 local USER_KEY_SECONDS, BACKEND_KEY_SECONDS = 24 * 3600, 1000000000 -- at most
 local BAD_KEY = failure.bad_request(("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY))
@@ -96,6 +92,8 @@ local function failure_of(plan, err)
   if plan.is_reader then return failure.of_read(err) end
   return failure.of_call(err)
 end
+
+local function overdue_read() return failure.of_read(core.error("timeout", "the reader has not answered in time")) end
 
 ---@param timeout number
 ---@param lease phub.gateway.lease
@@ -195,9 +193,10 @@ function call.run(caller, wanted)
   end
 
   if not plan.is_reader then return send(wanted.timeout, lease, wanted, message) end
-  if returns_tables[plan] and not plan.mark_objects then message.takes_json = true end
+  if plan.returns_tables and not plan.mark_objects then message.takes_json = true end
+  wanted.asker, wanted.report_overdue = caller, overdue_read
   local result, failed = admission.run_read(lease, wanted.timeout, send, lease, wanted, message)
-  if type(result) == "table" then returns_tables[plan] = true end
+  if type(result) == "table" then plan.returns_tables = true end
   return result, failed
 end
 

@@ -13,48 +13,21 @@ local failure = require "phub.app.once.failure"
 local holds = require "phub.app.once.holds"
 local inbox = require "phub.app.once.delivery.inbox"
 local journal = require "phub.app.once.replay.journal"
+local plain_callbacks = require "phub.app.once.base.plain_callbacks"
 local rehearsal = require "phub.app.once.replay.rehearsal"
 local retries = require "phub.app.once.replay.retries"
 local rules = require "phub.app.once.replay.rules"
 local runs = require "phub.app.once.base.run"
-local server_advice = require "phub.internal.server_advice"
-local server_results = require "phub.internal.server_results"
 local taps = require "phub.internal.taps"
 local timers = require "phub.app.once.effects.timers"
 local values = require "phub.app.once.base.values"
 
 local callback = {}
 
--- The commit still needs the original.
-local function copy_of(from)
-  if type(from) ~= "table" then return from end
-  return { hub = from.hub, child = from.child, call = from.call, key = from.key, exactly_once = from.exactly_once }
-end
-
-local function interpret(self, name, ...)
-  local keeps_table = core.server_began_table() and type(self.state) == "table"
-  local state = self.run.rules.related_states and self.state or nil
-  return server_results.interpret(self.module, name, keeps_table, true, state, ...)
-end
-
--- Returns the reply and the new state.
-local function call_module(self, message, value)
-  local name = message.callback
-  local fn = self.module[name]
-  if not fn then
-    if name ~= "handle_info" then error("the module has no function " .. name, 0) end
-    if type(value) ~= "table" or value[1] ~= "EXIT" and value[1] ~= "DOWN" then server_advice.drops(self.module) end
-    return core.noreply
-  end
-  if name ~= "handle_call" then
-    local state, extra = fn(self.state, value)
-    if state ~= nil then state = interpret(self, name, state, extra) end
-    return core.noreply, state
-  end
-  local from = self.host.may_change_from and copy_of(message.from) or message.from
-  local reply, state, details = fn(self.state, value, from)
-  if state == nil then return reply, nil end
-  return interpret(self, name, reply, state, details)
+-- Returns what plain_callbacks.call does.
+local function call_module(self, run, value)
+  if self.host.takes_runs then return self.module[run.message.callback](self.state, value, run) end
+  return plain_callbacks.call(self, run.message, value)
 end
 
 -- For a state that no callback of this process has saved. A restored state may pack to other bytes than the saved one,
@@ -72,15 +45,9 @@ local function take_stop(run, stopping)
   run.ends = not core.once_restarts(run.reason)
 end
 
-local function take_results(self, run, reply, state)
-  if values.is_stopping(reply) then
-    take_stop(run, reply)
-    if reply[3] then reply = reply[2] else reply = core.noreply end
-  elseif state ~= nil and values.is_stopping(state) then
-    take_stop(run, state)
-  elseif state ~= nil then
-    self.state = state
-  end
+local function take_results(self, run, reply, state, stopping)
+  if stopping then take_stop(run, stopping) end
+  if state ~= nil then self.state = state end
   if reply ~= core.noreply then
     local outcome, err = values.reply(reply)
     if err and self.exactly_once then error(err, 0) end -- its caller's error has to mean no effect
@@ -117,13 +84,11 @@ end
 
 -- Does everything that can fail, so that the commit cannot. Returns the packed state, and whether anything has changed.
 local function attempt(self, run, value)
-  local host = self.host
   if self.ended or self.saved_by ~= "callback" then prepare_first(self, run) end
-  local before = host.is_rehearsed and rehearsal.is_enabled() and self:pack_state()
-  host.run_began(self.state, run, value, self.id)
+  local before = rehearsal.is_on and self.host.is_rehearsed and self:pack_state()
   core.once_begin_order(run.rules.stable_values, run.rules.json_labels)
   core.once_intercept(true)
-  local reply, state = call_module(self, run.message, value)
+  local reply, state, stopping = call_module(self, run, value)
   core.once_intercept(false)
   if self.journal then run:mark() end
   if run.is_marked then
@@ -131,16 +96,11 @@ local function attempt(self, run, value)
     if run.casts[1] then run.burst = bursts.pack(self, run) end
   end
   run:enter "returned"
-  take_results(self, run, reply, state)
-  local packed, has_changed
-  if run.is_marked then
-    packed, has_changed = pack_marked(self, run)
-  else
-    packed, has_changed = self:pack_state()
-  end
+  take_results(self, run, reply, state, stopping)
+  if not run.is_marked then return self:pack_state() end
+  local packed, has_changed = pack_marked(self, run)
   if before then rehearsal.perform(self, run, before, packed, call_module) end
-  -- The next callback has to begin as its replay would: with tables that nothing else shares, and that have no past.
-  host.set_saved_state(self.state, packed)
+  self.host.set_saved_state(self.state, packed)
   return packed, has_changed
 end
 

@@ -105,14 +105,13 @@ local function refuse_unanswered(self, run)
   if err and ending.is_needed(self) and self:checkpoint() then core.once_refuse(from, err) end
 end
 
-local function send_effects(self, run, has_changed, terminate)
+local function send_effects(self, run, terminate)
   for _, send in ipairs(run.held) do self:send_held(send) end
   if run.measures then self:send_held(run.measures) end
   if terminate then
     terminate()
     return refuse_unanswered(self, run)
   end
-  if has_changed then ending.report_change(self) end
   if run.after_commit then self:send_held(run.after_commit) end
   if run.burst then bursts.release(self, run.burst) end -- last, because the reply may leave meanwhile
   if run.is_stopping then return core.stopping(run.reason) end
@@ -129,8 +128,8 @@ local function perform_erasure(self, run)
   if has_receipt then inbox.conclude(self, message, run.outcome) end
   local terminate = put_effects(self, run)
   self:save(ending.NO_STATE)
-  self.host.run_saved(state)
   self.saved_by = "callback"
+  self.host.run_saved(state, run, ending.NO_STATE, false)
   erasure.complete(self)
   if run.caller then
     core.server_reply(run.caller, { outcome = run.outcome, holder = message.sender and self.pid })
@@ -138,7 +137,7 @@ local function perform_erasure(self, run)
     reply_to(self, from, run.outcome)
   end
   self:flush()
-  return send_effects(self, run, true, terminate)
+  return send_effects(self, run, terminate)
 end
 
 --- Returns the result of gen_server.stopping if the process has to exit.
@@ -155,10 +154,9 @@ function commit.perform(self, run, packed, has_changed)
   answer(self, run, has_changed)
   local terminate = is_marked and put_effects(self, run)
   self:save(packed)
-  self.host.run_saved(state)
   self.saved_by = "callback"
-  if is_marked then return send_effects(self, run, has_changed, terminate) end
-  if has_changed then ending.report_change(self) end
+  self.host.run_saved(state, run, packed, has_changed and not terminate)
+  if is_marked then return send_effects(self, run, terminate) end
 end
 
 return commit

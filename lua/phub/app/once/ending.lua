@@ -40,13 +40,6 @@ function ending.silence(self)
   self.state = {}
 end
 
---- Calls the host's state_changed. For after the save of a callback that has changed the state, or of an end.
----@param self phub.once.instance
-function ending.report_change(self)
-  local ok, err = pcall(self.host.state_changed, self.state)
-  if not ok then self:log("error", "has failed in state_changed: " .. core.text(err)) end
-end
-
 local function send_erasure_notice(self)
   local target, message = self.host.erasure_notice(self.id)
   if not target then return end
@@ -84,7 +77,7 @@ function ending.begin(self, ended)
   ending.silence(self)
   if not ending.is_needed(self) then core.once_announce_end(ended.cause) end
   return function()
-    ending.report_change(self)
+    self.host.state_ended(self.state)
     if not terminate then return end
     local ok, err = pcall(terminate, state, ended.reason)
     if not ok then self:log("error", "has failed in terminate: " .. core.text(err)) end

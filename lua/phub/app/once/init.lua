@@ -205,6 +205,7 @@ end
 -- ---- Reads
 
 once.set_read_transport = passive.set_transport
+once.run_read = passive.run
 once.perform_read = passive.perform
 once.call_passively = passive.call
 once.check_may_act = passive.check_may_act

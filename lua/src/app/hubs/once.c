@@ -248,13 +248,15 @@ static int checkpointed(lua_State *L, int, lua_KContext k) {
   return push_boolean(L, ((const lph_task *)k)->err == 0);
 }
 
-/* checkpoint(pid) -> true once the records are committed; false: they may not be. A failed save has
- * dropped the changes, so it kills the server: a later checkpoint would pass for their commit. */
+/* checkpoint(pid[, ms]) -> true once the records are committed; false: they may not be. A failed
+ * save has dropped the changes, so it kills the server: a later checkpoint would pass for their
+ * commit. */
 static int checkpoint(lua_State *L) {
+  uint64_t due = lph_due(lph_get(L), lph_check_ms(L, 2, UINT64_MAX));
   lph_task *t = lph_wait_begin(L, lph_get(L));
   const lph_proc *lp = lph_live_server(L);
   const ph_bytes *state = lp ? lph_rare_of(lp)->saved : NULL;
-  int err = !lp ? PH_EEXIT : state ? ph_wait(lph_waiter(t), PH_NEVER) : PH_ENOMEM;
+  int err = !lp ? PH_EEXIT : state ? ph_wait(lph_waiter(t), due) : PH_ENOMEM;
   if (!err) err = ph_child_save(ph_child_of(lp->p), t->w.obj.ref, state->data, state->len);
   if (!err) return lph_wait(L, t, checkpointed);
   lph_wait_drop(t);

@@ -19,19 +19,18 @@ local function owner_of(instance)
   return job and jobs.owner_id(job)
 end
 
-local function new_module(name, methods, overrides)
+local function new_module(name, methods, overrides, begin_call)
   ---@type table
   local def = { name = name, methods = {}, plans = {}, state = {}, state_version = 1, is_hidden = true,
-    metatable = core.transparent { __index = methods } }
+    metatable = core.transparent { __index = methods }, begin_call = begin_call }
   for method, fn in next, methods do plans.define(def, method, fn) end
   local module = server.module(def)
   local handle_call = module.handle_call
-  function module.handle_call(instance, message, from)
-    instance.from = from
-    local reply = handle_call(instance, message)
+  function module.handle_call(instance, message, run)
+    instance.from = run.message.from
+    local reply = handle_call(instance, message, run)
     return instance.from and reply or core.noreply
   end
-  once.set_host(module, { state_changed = function() end }) -- nobody watches
   once.set_host(module, { owner_of = owner_of })
   return once.set_host(module, overrides or {})
 end
@@ -40,10 +39,11 @@ end
 ---@param name string  begins with "_", which no program's type does
 ---@param methods table<string, function>
 ---@param overrides? table  fields of phub.once.host
-function hidden.declare(name, methods, overrides)
+---@param begin_call? function  sets `call` of the instance for the observers, in place of the one in actor/server.lua
+function hidden.declare(name, methods, overrides, begin_call)
   local module
   hidden_types[name] = function()
-    module = module or new_module(name, methods, overrides)
+    module = module or new_module(name, methods, overrides, begin_call)
     return hub.start_child(module)
   end
 end

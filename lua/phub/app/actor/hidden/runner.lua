@@ -142,7 +142,7 @@ local function describe_message(value, show)
 end
 
 -- Observers see the run of a job as a call of its owner.
-local function run_began(instance, ...)
+local function begin_call(instance, ...)
   local call, job = server.new_call(instance, ...), instance.data and instance.data.job
   instance.call = call
   if not call then return end
@@ -174,7 +174,7 @@ end
 function runner.declare(def)
   hidden.declare(jobs.runner_type(def.name), Runner, { timer_discarded = timer_discarded,
     describe_message = describe_message, place_of = place_of, describe_task = describe_task, is_orphan = is_orphan,
-    outlives_targets = true, run_began = run_began, code_digest = function() return code.digest(def) end })
+    outlives_targets = true, code_digest = function() return code.digest(def) end }, begin_call)
 end
 
 return runner

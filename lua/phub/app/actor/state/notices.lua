@@ -61,16 +61,24 @@ local function repeat_notice(topic)
   repeat core.sleep(RETRY_MS) until select(2, pcall(core.publish, topic, true)) == true
 end
 
+-- Who watches is known only at the commit, since a subscriber may come before it and read the previous state.
+---@param instance phub.actor.announcer
+local function publish(instance)
+  local now, previous = core.now(), instance.announced_at
+  local topic = instance.topic or notices.topic(select(2, core.once_child()))
+  instance.topic, instance.announced_at = topic, now
+  local may_carry_state = previous and now - previous >= MIN_GAP_MS and instance.data and core.has_subscribers(topic)
+  instance.owes_notice = not core.publish(topic, may_carry_state and notice_with_state(instance) or true)
+  if instance.owes_notice then core.spawn(repeat_notice, topic) end
+end
+
 --- Publishes a notice for the calling actor, after it has saved `instance.data`. The first notice of an instance carries no
 --- state, because a new instance also announces the state that it has loaded.
 ---@param instance phub.actor.announcer
 function notices.announce(instance)
   instance.owes_notice = true
-  local now, previous = core.now(), instance.announced_at
-  instance.topic, instance.announced_at = instance.topic or notices.topic(select(2, core.once_child())), now
-  local may_carry_state = previous and now - previous >= MIN_GAP_MS and instance.data
-  instance.owes_notice = not core.publish(instance.topic, may_carry_state and notice_with_state(instance) or true)
-  if instance.owes_notice then core.spawn(repeat_notice, instance.topic) end
+  local ok, err = pcall(publish, instance)
+  if not ok then core.log("error", "an actor has failed to announce its state: " .. core.text(err)) end
 end
 
 -- ---- a subscriber --------------------------------------------------------------------------------

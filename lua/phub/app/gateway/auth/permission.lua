@@ -8,7 +8,7 @@ local registry = require "phub.app.actor.base.registry"
 local states = require "phub.app.actor.state.states"
 local turns = require "phub.app.gateway.limits.turns"
 local undecided = require "phub.app.gateway.auth.undecided"
-local watchdog = require "phub.app.gateway.limits.watchdog"
+local watchdog = require "phub.app.actor.base.watchdog"
 
 local permission = {}
 

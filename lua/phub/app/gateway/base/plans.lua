@@ -10,6 +10,7 @@ local plans = {}
 ---@field params phub.gateway.signature
 ---@field is_reader boolean
 ---@field mark_objects? phub.object_marker  for its result
+---@field returns_tables? true  of a reader. Asking for JSON makes the message larger, which pays only for tables
 
 local by_type = {} ---@type table<phub.actor.definition, table<string, phub.gateway.plan>>
 

@@ -12,7 +12,7 @@ local registry = require "phub.app.actor.base.registry"
 local response = require "phub.app.gateway.http.response"
 local signature = require "phub.internal.signature"
 local task = require "phub.app.find.task"
-local watchdog = require "phub.app.gateway.limits.watchdog"
+local watchdog = require "phub.app.actor.base.watchdog"
 
 local lists = {}
 

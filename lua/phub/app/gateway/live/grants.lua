@@ -8,7 +8,7 @@ local new_pool = require "phub.app.gateway.live.pool"
 local permission = require "phub.app.gateway.auth.permission"
 local snapshots = require "phub.app.gateway.live.snapshots"
 local undecided = require "phub.app.gateway.auth.undecided"
-local watchdog = require "phub.app.gateway.limits.watchdog"
+local watchdog = require "phub.app.actor.base.watchdog"
 
 local grants = {}
 

@@ -11,7 +11,7 @@ local permission = require "phub.app.gateway.auth.permission"
 local program = require "phub.internal.program"
 local states = require "phub.app.actor.state.states"
 local turns = require "phub.app.gateway.limits.turns"
-local watchdog = require "phub.app.gateway.limits.watchdog"
+local watchdog = require "phub.app.actor.base.watchdog"
 
 local now = core.now
 

@@ -19,7 +19,7 @@ local once = require "phub.app.once"
 local Sender = require "phub.app.gateway.route.sender"
 local senders = require "phub.internal.senders"
 local turns = require "phub.app.gateway.limits.turns"
-local watchdog = require "phub.app.gateway.limits.watchdog"
+local watchdog = require "phub.app.actor.base.watchdog"
 
 local WAKE = "phub.gateway.socket.wake"
 local MAX_NAME = 255

@@ -20,7 +20,8 @@ DEFAULT.is_empty = never
 ---@type fun(state: any): boolean
 DEFAULT.is_default = never
 
---- Replaces the contents of the state by a packed state: before each commit, and before a rehearsal.
+--- Replaces the contents of the state by a packed state: before the commit of a marked run, and before a rehearsal.
+--- The next callback has to begin as its replay would: with tables that nothing else shares, and that have no past.
 ---@type fun(state: any, packed: string)
 DEFAULT.set_saved_state = nothing
 
@@ -32,9 +33,9 @@ DEFAULT.state_loaded = nothing
 ---@type fun(state: any): phub.once.records?
 DEFAULT.changed_records = nothing
 
---- Follows the save of a changed or ended state.
+--- Follows the save of the state's end.
 ---@type fun(state: any)
-DEFAULT.state_changed = nothing
+DEFAULT.state_ended = nothing
 
 --- The ids of the children that are cancelled when the state ends.
 ---@type fun(): string[]
@@ -67,12 +68,12 @@ DEFAULT.obstacle = nothing
 ---@type fun(): integer?
 DEFAULT.code_digest = nothing
 
---- Precedes the callback.
----@type fun(state: any, run: phub.once.run, message: any, id: string)
-DEFAULT.run_began = nothing
+--- The callbacks get the run as their third argument, and return only the reply, or core.noreply.
+---@type boolean
+DEFAULT.takes_runs = false
 
---- Follows the save of a run.
----@type fun(state: any)
+--- Follows the save of a run. For an unmarked run, it takes the place of `set_saved_state`.
+---@type fun(state: any, run: phub.once.run, packed: string, has_changed: boolean)
 DEFAULT.run_saved = nothing
 
 ---@type fun(state: any, reason: any, refusal: phub.error?, suspends: boolean?)
@@ -93,10 +94,6 @@ DEFAULT.timer_replayed = nothing
 --- The callback of a timer was abandoned or cancelled, or has raised a refusal.
 ---@type fun(state: any, event: table, cause: phub.error?)
 DEFAULT.timer_discarded = nothing
-
---- handle_call may change its argument `from`, and so gets a copy.
----@type boolean
-DEFAULT.may_change_from = true
 
 --- A replay sleeps only for the rest of the time.
 ---@type boolean

@@ -296,12 +296,15 @@ function Instance:flush()
   send_releases(releases)
 end
 
+local function time_until(deadline) return math.max(deadline - core.now(), 0) end
+
 --- Saves the changed records, and waits until they are committed and the fence has held.
----@return boolean  false: the instance has ended
-function Instance:checkpoint()
-  local releases = begin_save(self)
-  while self.phase == "parked" or not core.once_checkpoint(self.pid) do
-    if not self:is_alive() then return false end
+---@param timeout? number  ms, which it may exceed by RETRY_MS
+---@return boolean  false: the instance has ended, or the time is over
+function Instance:checkpoint(timeout)
+  local releases, deadline = begin_save(self), timeout and core.now() + timeout
+  while self.phase == "parked" or not core.once_checkpoint(self.pid, deadline and time_until(deadline)) do
+    if not self:is_alive() or deadline and core.now() >= deadline then return false end
     if self.parking then self.parking.over:await(RETRY_MS) else core.sleep(RETRY_MS) end
   end
   send_releases(releases)

@@ -33,6 +33,12 @@ local function failure_of(err)
   return outcome
 end
 
+--- Runs fn in the calling process, whose owner has to limit its time. Returns fn's outcome, or a failure if fn raises.
+---@param fn fun(...): phub.once.outcome?
+---@param ... any
+---@return phub.once.outcome?
+function passive.run(fn, ...) return (select(2, xpcall(fn, failure_of, ...))) end
+
 --- Runs fn in a process of its own, which is killed after `timeout` ms or with the caller. Returns fn's outcome, a
 --- failure if fn raises, or nil if there is no outcome in time.
 ---@param fn fun(): phub.once.outcome?
@@ -41,7 +47,7 @@ end
 function passive.perform(fn, timeout)
   local done, is_intercepted = core.future_new(), core.once_is_intercepted()
   core.once_intercept(false)
-  local ok, pid = pcall(core.spawn_unheld, function() done:resolve { (select(2, xpcall(fn, failure_of))) } end)
+  local ok, pid = pcall(core.spawn_unheld, function() done:resolve { passive.run(fn) } end)
   core.once_intercept(is_intercepted)
   if not ok then error(pid, 0) end
   local _ <close> = setmetatable({ pid = assert(pid) }, Process)
@@ -49,7 +55,7 @@ function passive.perform(fn, timeout)
   return result and result[1]
 end
 
---- xpcall for a program's code inside `passive.perform`. A call, a send or a request raises an error. `pairs`, `next` and
+--- xpcall for a program's code inside one of these two. A call, a send or a request raises an error. `pairs`, `next` and
 --- `table.sort` work as in a callback, so that the result does not depend on the node.
 ---@param reader table  the subject of the context
 ---@param fn fun(...): any

@@ -68,7 +68,7 @@ local runs = {}
 ---@field wait_problem? string  why the wait that is under way cannot read its child
 ---@field held function[]  other sends, for after the commit
 ---@field measures? phub.meter.batch  for after the commit. Unlike a send, it is no effect
----@field after_commit? function  a send that follows the host's state_changed, unless the state ends
+---@field after_commit? function  a send that follows the host's run_saved, unless the state ends
 ---@field after_failure? function  a send that follows the save of a suspension, or of the removal of the journal
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field timer_names string[]  of those timers, if the run's own message is a timer

@@ -18,16 +18,15 @@ local passive = require "phub.app.once.base.passive"
 local program = require "phub.internal.program"
 local reads = require "phub.app.once.replay.reads"
 local rehearsal = require "phub.app.once.replay.rehearsal"
+local sleeps = require "phub.app.once.effects.sleeps"
 local succession = require "phub.app.once.delivery.succession"
 local timers = require "phub.app.once.effects.timers"
 local values = require "phub.app.once.base.values"
-local waits = require "phub.app.once.effects.waits"
 local wrapped = require "phub.internal.wrapped"
 
 local intercept = {}
 
 local NO_OPTIONS = {}
-local DIVERGED_PAUSE_MS = 100
 
 local function misuse(text, ...) error(core.error("invalid_argument", text:format(...)), 0) end
 
@@ -374,17 +373,7 @@ function intercept.sleep(sleep, ms)
     ms = 0
   end
   if not self or not run then return sleep(ms) end
-  run:check_outside_on_line "a sleep"
-  run.sleeps = (run.sleeps or 0) + 1
-  if self.host.has_durable_sleeps then
-    if run.phase == "executing" then return waits.sleep(self, run, ms) end
-    if run.phase == "diverged" then
-      sleep(DIVERGED_PAUSE_MS) -- a loop around pcall would spin
-      error(run.divergence, 0)
-    end
-  end
-  reads.keep(self, run)
-  return sleep(run.rehearses and 0 or ms)
+  return sleeps.make(self, run, sleep, ms)
 end
 
 local UNNAMED = "this step has no name, so a replay could give it the result of another one: write " ..

@@ -1,21 +1,19 @@
--- Long waits of a callback: sleeps that outlast a restart, and their interruption by a cancel.
+-- The long waits of a task, and their interruption by a cancel.
 --
 -- A run is interrupted at most once. Each way of interrupting it is recorded, and removes `run.interruption` both in the
 -- first attempt and in a replay.
 local cancels = require "phub.app.once.delivery.cancels"
 local core = require "phub.core"
-local draws = require "phub.app.once.replay.draws"
-local idle = require "phub.app.once.effects.idle"
+local idle = require "phub.app.once.effects.sleeps.idle"
 local interruptions = require "phub.internal.interruption"
 local journal = require "phub.app.once.replay.journal"
-local logged_sleeps = require "phub.app.once.effects.logged_sleeps"
-local noted_sleeps = require "phub.app.once.effects.noted_sleeps"
 local outbox = require "phub.app.once.delivery.outbox"
 local rehearsal = require "phub.app.once.replay.rehearsal"
-local retries = require "phub.app.once.replay.retries"
+local sleeps = require "phub.app.once.effects.sleeps"
 
 local waits = {}
 
+-- All functions work on the calling callback.
 local function current()
   local self = core.once_instance(core.self())
   return self, self.run
@@ -24,34 +22,6 @@ end
 local function commit(self)
   if not self:checkpoint() then error("the instance has ended", 0) end
 end
-
--- ---- Sleeps
-
--- Returns true if a cancel has interrupted the sleep, now or in an earlier attempt.
--- The journal adds sleeps up, so they must not overlap: future.resume does not return meanwhile.
-local function sleep(self, run, ms)
-  local sleeps = run.rules.logged_sleeps and logged_sleeps or noted_sleeps
-  core.hold_callers(true)
-  local is_interrupted = sleeps.sleep(self, run, ms)
-  core.hold_callers(false)
-  journal.note_progress(self)
-  return is_interrupted
-end
-
---- process.sleep, which the run has counted. A replay waits only for the rest of the time.
----@param self phub.once.instance
----@param run phub.once.run
----@param ms number
-function waits.sleep(self, run, ms)
-  core.check_wait()
-  retries.check_recovery(self, run, false)
-  draws.note_sleep(run)
-  if not sleep(self, run, ms) then return end
-  run.interruption = nil
-  error(cancels.error(), 0)
-end
-
--- ---- For tasks. These functions work on the calling callback.
 
 local function note_traceback(err)
   select(2, current()).traceback = core.traceback(2)
@@ -117,9 +87,7 @@ function waits.is_cancelled_here()
   run:check_outside_on_line "a map"
   if run.divergence then error(run.divergence, 0) end
   run.sleeps = (run.sleeps or 0) + 1
-  if not sleep(self, run, 0) then return false end
-  run.interruption = nil
-  return true
+  return sleeps.make_durable(self, run, 0)
 end
 
 --- Returns call(), which waits for another child for as long as that takes. A cancel is passed on to that child.

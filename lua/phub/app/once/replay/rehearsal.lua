@@ -10,7 +10,7 @@ local module_values = require "phub.app.once.replay.module_values"
 local program = require "phub.internal.program"
 local runs = require "phub.app.once.base.run"
 
-local rehearsal = {}
+local rehearsal = { is_on = false }
 
 ---@type fun(text: string, kind?: string)?  nil while rehearsals are off
 local report
@@ -28,10 +28,11 @@ local CAUSES = {
 ---@param on_difference? fun(text: string, kind?: string)  by default, logs a warning
 function rehearsal.enable(on_difference)
   report = on_difference or function(text) core.log("warn", text) end
+  rehearsal.is_on = true
 end
 
 ---@return boolean
-function rehearsal.is_enabled() return report ~= nil end
+function rehearsal.is_enabled() return rehearsal.is_on end
 
 --- Reports another mistake of the program in the same way as a difference. Rehearsals must be on.
 ---@param text string
@@ -174,7 +175,7 @@ local function run_again(self, first, packed, call)
   self.run = run
   core.once_begin_order(run.rules.stable_values, run.rules.json_labels)
   core.once_intercept(true)
-  local ok, reply = pcall(call, self, first.message, core.once_unpack(first.message.body))
+  local ok, reply = pcall(call, self, run, core.once_unpack(first.message.body))
   core.once_intercept(false)
   self.run = first
   local lacks_memory = reply == "not enough memory" or errors.is(reply) and reply.code == "no_memory"
@@ -191,7 +192,7 @@ end
 ---@param first phub.once.run
 ---@param before string  the packed state from before the run
 ---@param after string  the packed state that the run commits
----@param call fun(self: phub.once.instance, message: phub.once.input, value: any): any  calls the module
+---@param call fun(self: phub.once.instance, run: phub.once.run, value: any): any  calls the module
 function rehearsal.perform(self, first, before, after, call)
   if not (report and self.journal) or first.has_spawned then return end
   self.host.set_saved_state(self.state, before)

@@ -5,11 +5,11 @@
 -- corrects the run's count at each call or step.
 local core = require "phub.core"
 local divergence = require "phub.app.once.replay.divergence"
-local idle = require "phub.app.once.effects.idle"
+local idle = require "phub.app.once.effects.sleeps.idle"
 local journal = require "phub.app.once.replay.journal"
 local notes = require "phub.app.once.replay.notes"
 
-local noted_sleeps = {}
+local noted = {}
 
 local NO_SLEEP = { number = 0 }
 local CLOCK_SKEW_MS = 1000
@@ -19,7 +19,7 @@ local CLOCK_SKEW_MS = 1000
 ---@param run phub.once.run
 ---@param ms number
 ---@return boolean  a cancel has interrupted the sleep, now or in an earlier attempt
-function noted_sleeps.sleep(self, run, ms)
+function noted.sleep(self, run, ms)
   local number = run.sleeps
   local last = notes.get(run, "sleep") or NO_SLEEP
   if notes.get(run, "interrupted") == number then return true end
@@ -44,4 +44,4 @@ function noted_sleeps.sleep(self, run, ms)
   return true
 end
 
-return noted_sleeps
+return noted

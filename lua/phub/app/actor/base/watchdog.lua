@@ -1,4 +1,4 @@
--- Kills the process in which `allow`, a view, a list's query or a socket's callback outlasts its time.
+-- Kills the process in which `allow`, a reader, a view, a list's query or a socket's callback outlasts its time.
 --
 -- These functions run in the process of their request, since a process of its own would add 7 % to the cost of a user's
 -- call. The owner of a killed process answers for it, in a <close> variable that finds `overdue` in the asker.
@@ -13,9 +13,9 @@ local POLL_MS = 50
 ---@field overdue? phub.gateway.failure  the answer, once the watchdog has killed the asker's process
 
 ---@class phub.gateway.time_limit
----@field asker phub.gateway.asker
+---@field asker? phub.gateway.asker
 ---@field deadline number
----@field report fun(def: phub.actor.definition): phub.gateway.failure
+---@field report? fun(def: phub.actor.definition): phub.gateway.failure
 ---@field def? phub.actor.definition
 
 local limits = {} ---@type table<phub.pid, phub.gateway.time_limit>
@@ -30,7 +30,7 @@ local function kill_overdue()
       limits[pid] = nil
     elseif limit.deadline <= now then
       limits[pid] = nil
-      limit.asker.overdue = limit.report(limit.def)
+      if limit.asker then limit.asker.overdue = limit.report(limit.def) end
       table.insert(late, pid)
     end
   end
@@ -46,9 +46,9 @@ local function watch()
 end
 
 --- Has the calling process killed at the deadline, unless `end_limit` comes first.
----@param asker phub.gateway.asker
+---@param asker? phub.gateway.asker  nil: nobody needs an answer
 ---@param deadline number  by core.now
----@param report fun(def: phub.actor.definition): phub.gateway.failure  logs the kill, and returns the answer
+---@param report? fun(def: phub.actor.definition): phub.gateway.failure  logs the kill, and returns the answer
 ---@param def? phub.actor.definition
 ---@return phub.pid
 function watchdog.begin_limit(asker, deadline, report, def)

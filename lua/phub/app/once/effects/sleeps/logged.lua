@@ -6,12 +6,12 @@
 local call_sites = require "phub.app.once.replay.call_sites"
 local core = require "phub.core"
 local divergence = require "phub.app.once.replay.divergence"
-local idle = require "phub.app.once.effects.idle"
+local idle = require "phub.app.once.effects.sleeps.idle"
 local journal = require "phub.app.once.replay.journal"
 local notes = require "phub.app.once.replay.notes"
 local sleep_log = require "phub.app.once.replay.sleep_log"
 
-local logged_sleeps = {}
+local logged = {}
 
 local BRIEF_MS = divergence.BRIEF_MS
 local ENDS_LATER = "its sleep ends %d ms later"
@@ -137,7 +137,7 @@ end
 ---@param run phub.once.run
 ---@param ms number
 ---@return boolean  a cancel has interrupted the sleep, now or in an earlier attempt
-function logged_sleeps.sleep(self, run, ms)
+function logged.sleep(self, run, ms)
   local log = sleep_log.of(self, run)
   local site = call_sites.current()
   if ms >= BRIEF_MS then
@@ -168,4 +168,4 @@ function logged_sleeps.sleep(self, run, ms)
   return record.is_interrupted == true
 end
 
-return logged_sleeps
+return logged
