@@ -1,7 +1,8 @@
 /* Copies the entries of a graph of tables, and later lists those that have changed.
  *
  * These are the two loops of lua/phub/app/once/replay/snapshots.lua, which run at each step over
- * the whole state. All copies share one flat list, so a table costs no allocation of its own. */
+ * the whole state. The copy is a flat array in C, in which an object is its address. A Lua list
+ * keeps those objects alive, so an equal address means the same object. */
 #ifndef LPH_SNAPSHOT_H
 #define LPH_SNAPSHOT_H
 

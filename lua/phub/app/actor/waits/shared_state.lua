@@ -19,7 +19,7 @@ local BYTES_PER_READER = 1024 -- of the state, for each reader of a span. Checki
 ---@field package def phub.actor.definition
 ---@field package id string
 ---@field package packed string|false
----@field package entries? any[]  of the snapshot; nil if the state is not shared
+---@field package snapshot? phub.core.snapshot  nil if the state is not shared
 ---@field package tables table[]  of a shared state
 ---@field package metatables (table|false)[]  of those
 ---@field package has_kept table<string, true>  the readers that have run alone on this state, and have kept it as it was
@@ -49,11 +49,10 @@ function shared_state.take(def, name, packed, reader_count)
   if data == nil then return nil end
   local self = setmetatable({ def = def, id = id, packed = packed, data = data, span = 1, has_kept = {} }, Shared)
   if not data or reader_count == 1 then return self end
-  local snapshot = { members = {}, positions = {}, entries = {}, closures = {}, opaque = {} }
-  core.snapshot_add(snapshot, data, false, false)
-  self.entries = snapshot.entries
-  self.tables, self.metatables = {}, {}
-  for member in core.unordered_next, snapshot.positions do
+  local snapshot = core.snapshot_new()
+  self.snapshot, self.tables, self.metatables = snapshot, {}, {}
+  for position = 1, snapshot:add(data, false, false, { closures = {}, opaque = {} }) do
+    local member = snapshot:member(position)
     if type(member) == "table" then
       table.insert(self.tables, member)
       table.insert(self.metatables, metatable_of(member) or false)
@@ -72,8 +71,8 @@ function Shared:trusts(reader) return self.has_kept[reader] == true and not chan
 ---@param reader? string  the only one of the span
 ---@return boolean
 function Shared:restore(reader)
-  if not self.entries then return false end
-  local changes = core.snapshot_changes(self.entries)
+  if not self.snapshot then return false end
+  local changes = self.snapshot:changes()
   for _, change in ipairs(changes) do rawset(change.container, change.key, change.old) end
   local has_changed, tables, metatables = changes[1] ~= nil, self.tables, self.metatables
   for i = 1, #tables do
@@ -89,7 +88,7 @@ end
 
 --- Only after `restore`.
 function Shared:give_back()
-  if self.entries then idle[self.id] = self end
+  if self.snapshot then idle[self.id] = self end
 end
 
 return shared_state

@@ -256,7 +256,11 @@ end
 local function watch(self, run, fn)
   if not run.rules.step_patches then return changes.watch(self) end
   local snapshot = snapshots.take(self, fn)
-  return function(outcome) return patches.record(self, snapshot, outcome) end
+  return function(outcome)
+    local err = patches.record(self, snapshot, outcome)
+    snapshots.release(snapshot)
+    return err
+  end
 end
 
 -- Runs a function of the program, which may change the state, unlike those of readings, queries and requests.

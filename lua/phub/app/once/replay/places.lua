@@ -32,12 +32,11 @@ end
 ---@return phub.once.places
 function places.find(snapshot, of_modules)
   local function look_up(found, value)
-    local position, place = snapshot.positions[value], rawget(found, value)
+    local place, position, parent, key = rawget(found, value), snapshot.copy:find(value)
     if place or not position then return place end
     local is_saved = position <= snapshot.last_saved
     if not is_saved and (not of_modules or of_modules.values[value]) then return nil end
     if snapshot.roots[value] then return snapshot.roots[value] end
-    local parent, key = snapshot.members[position + 1], snapshot.members[position + 2]
     local above = look_up(found, parent)
     if not above then return nil end
     place = { parent = parent, key = key, site = above.site }

@@ -11,23 +11,32 @@ local snapshots = {}
 
 local next = core.unordered_next
 
+---@class phub.core.snapshot
+---@field add fun(self, value: any, parent: any, key: any, options: table): integer
+---@field find fun(self, value: any): integer?, any, any
+---@field member fun(self, position: integer): any
+---@field changes fun(self): phub.once.change[]
+---@field clear fun(self)
+
 ---@class phub.once.snapshot
 ---@field fn function  of the step
 ---@field roots table<any, phub.once.place>
----@field members any[]  for each value with an identity: that value, its parent and its key there. A root has false
----@field positions table<any, integer>  of the values in `members`
+---@field copy phub.core.snapshot  its members are the values with an identity. A root has the parent and the key false
 ---@field last_saved integer  the members up to this position are in the state or in rows
----@field entries any[]  for each table: that table, the position of its last value here, and its keys and values
 ---@field closures function[]  among the members
 ---@field variables table<function, table<integer, any[]>>  by closure and index, each in a list
 ---@field opaque table<table, boolean>  by metatable: true if such tables are not copied
 ---@field unread any  nor is this table
+---@field skipped? table<any, true>  values that are no members
 
 ---@class phub.once.change
 ---@field container table|function
 ---@field key any  of a closure: the index of the variable
 ---@field value any
 ---@field old any  of a table
+
+-- The next step usually reaches as many tables as the last one, so it takes over that memory.
+local spare = setmetatable({}, { __mode = "v" })
 
 -- The state and the rows count whole, even if a module refers to them.
 ---@param self phub.once.instance
@@ -36,12 +45,12 @@ local function add_saved(self, snapshot)
   local state = self.host.fields_of(self.state, self.module)
   if state then
     snapshot.roots[state] = { root = "state" }
-    core.snapshot_add(snapshot, state, false, false)
+    snapshot.last_saved = snapshot.copy:add(state, false, false, snapshot)
   end
   for collection, rows in next, self.host.attached_rows(self.state) or {} do
     for key, row in next, rows do
       snapshot.roots[row] = snapshot.roots[row] or { root = "row", collection = collection, key = key }
-      core.snapshot_add(snapshot, row, false, false)
+      snapshot.last_saved = snapshot.copy:add(row, false, false, snapshot)
     end
   end
 end
@@ -55,7 +64,7 @@ local function add_variables(snapshot, fn, of_modules)
     if not of_modules.variables[debug.upvalueid(fn, index)] then
       local _, value = debug.getupvalue(fn, index)
       copy[index] = { value }
-      core.snapshot_add(snapshot, value, fn, index, of_modules.values)
+      snapshot.copy:add(value, fn, index, snapshot)
     end
   end
   snapshot.variables[fn] = copy
@@ -66,15 +75,16 @@ end
 ---@return phub.once.snapshot
 function snapshots.take(self, fn)
   local of_modules = module_values.current(self)
-  local snapshot = { fn = fn, roots = {}, members = {}, positions = {}, last_saved = 0, entries = {}, closures = {},
+  local snapshot = { fn = fn, roots = {}, copy = spare[1] or core.snapshot_new(), last_saved = 0, closures = {},
     variables = {}, opaque = module_values.opaque }
+  spare[1] = nil
   add_saved(self, snapshot)
-  snapshot.last_saved = #snapshot.members
   -- A server with prepare_handover_state may have secrets in the part of its state that it does not save.
   snapshot.unread = self.state
   snapshot.closures = {}
+  snapshot.skipped = of_modules.values
   snapshot.roots[fn] = { root = "step", site = "" }
-  core.snapshot_add(snapshot, fn, false, false, of_modules.values)
+  snapshot.copy:add(fn, false, false, snapshot)
   for _, closure in ipairs(snapshot.closures) do
     if program.has_function(closure) then add_variables(snapshot, closure, of_modules) end
   end
@@ -85,7 +95,7 @@ end
 ---@param snapshot phub.once.snapshot
 ---@return phub.once.change[]
 function snapshots.changes(snapshot)
-  local list = core.snapshot_changes(snapshot.entries)
+  local list = snapshot.copy:changes()
   for fn, copy in next, snapshot.variables do
     for index, before in next, copy do
       local _, value = debug.getupvalue(fn, index)
@@ -94,6 +104,12 @@ function snapshots.changes(snapshot)
     end
   end
   return list
+end
+
+---@param snapshot phub.once.snapshot  that is not used again
+function snapshots.release(snapshot)
+  snapshot.copy:clear()
+  spare[1] = snapshot.copy
 end
 
 return snapshots
