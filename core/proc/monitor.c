@@ -146,6 +146,16 @@ static void monitor_free(ph_sys *s, ph_refobj *o) {
   ph_free(s->env, o);
 }
 
+/* The message before the first DOWN, or else the last one. */
+static ph_msg *pass_backlog(ph_proc *p) {
+  ph_sys *s = p->sys;
+  ph_msg *last = s->searched.pid == p->pid ? s->searched.until : NULL;
+  for (ph_msg *m = last ? last->next : p->mailbox.head; m && m->cls != PH_C_DOWN; m = m->next)
+    last = m;
+  s->searched.pid = p->pid;
+  return s->searched.until = last;
+}
+
 ph_msg *ph_demonitor(ph_proc *watcher, ph_ref ref, ph_msg **before) {
   ph_sys *s = watcher->sys;
   ph_refobj *o = ph__ref_find(s, ref);
@@ -153,8 +163,8 @@ ph_msg *ph_demonitor(ph_proc *watcher, ph_ref ref, ph_msg **before) {
     if (o->kind == PH_R_MONITOR && o->proc == watcher) monitor_free(s, o);
     return NULL;
   }
-  ph_msg *prev = NULL;
-  for (ph_msg *m = watcher->mailbox.head; m; prev = m, m = m->next) {
+  ph_msg *prev = pass_backlog(watcher);
+  for (ph_msg *m = prev ? prev->next : watcher->mailbox.head; m; prev = m, m = m->next) {
     if (m->cls != PH_C_DOWN || m->ref != ref) continue;
     if (before) *before = prev;
     return ph_recv_at(watcher, prev);

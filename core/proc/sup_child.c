@@ -52,6 +52,8 @@ int ph_sup_add(ph_sup *s, ph_sup_child *c) {
   if (ph__sup_child_find(s, c->id, c->id_len)) return PH_EDUPID;
   if (ph_index_put(&s->ids, id_hash(s, c->id, c->id_len), c)) return PH_ENOMEM;
   ph_list_push(&s->children, &c->all);
+  s->counts.specs++;
+  s->counts.supervisors += c->supervisor;
   return 0;
 }
 
@@ -67,7 +69,13 @@ void ph__sup_discard(ph_sup_child *c) {
   ph__sup_forget(c);
   ph_index_remove(&s->ids, id_hash(s, c->id, c->id_len), c);
   ph_list_remove(&c->all);
+  s->counts.specs--;
+  s->counts.supervisors -= c->supervisor;
   ph_sup_child_free(c);
+}
+
+ph_sup_counts ph_sup_count(const ph_sup *s) {
+  return s->counts;
 }
 
 ph_sup_child *ph_sup_next(const ph_sup *s, const ph_sup_child *prev) {
@@ -96,6 +104,7 @@ static void child_ended(ph_proc *p, void *owner, ph_bytes *reason) {
   bool restarts = !c->stopping && !c->held && c->restart == PH_RESTART_PERMANENT;
   if (restarts && ph_reason_clean(reason)) p->displaced = true;
   c->proc = NULL;
+  s->counts.active--;
   c->ended = true;
   if (!c->stopping) {
     c->reason = ph_bytes_ref(reason);

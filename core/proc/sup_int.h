@@ -14,6 +14,7 @@ struct ph_sup {
   ph_pid parent;
   ph_list children;
   ph_index ids;
+  ph_sup_counts counts;
   ph_list dead;     /* ended by themselves and not handled yet, in the order of their ends */
   ph_list again;    /* restarting */
   ph_list requests; /* in the order of their calls in the mailbox */

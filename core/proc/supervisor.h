@@ -133,6 +133,10 @@ void ph_sup_hold(ph_sup_child *c);
 /* For a start function that is about to fail on purpose: its child is held. The supervisor goes on
  * with the next one, unless a request has asked for this child. */
 void ph_sup_hold_starting(ph_sup *s);
+typedef struct ph_sup_counts {
+  size_t specs, active, supervisors;
+} ph_sup_counts;
+ph_sup_counts ph_sup_count(const ph_sup *s);
 ph_sup_child *ph_sup_next(const ph_sup *s, const ph_sup_child *prev); /* prev NULL: the first */
 
 #endif

@@ -381,6 +381,37 @@ static void a_demonitor_takes_the_down_out_of_the_mailbox(void **) {
   rig_end(&r);
 }
 
+/* Messages come and go at every place, so the point of the last search is removed too. */
+static void a_demonitor_finds_its_down_behind_any_backlog(void **) {
+  rig r;
+  probe a, b;
+  rig_init(&r, 1);
+  ph_sys *s = &r.node[0].sys;
+  assert_true(probe_start(&a, s) && probe_start(&b, s));
+  a.leave = b.leave = true;
+  for (uint64_t round = 0; round < 500; round++) {
+    uint64_t choice = ph_hash64(round);
+    ph_proc *p = choice % 7 ? a.p : b.p;
+    ph_ref ref;
+    SEND_TEXT(s, p->pid, "backlog");
+    assert_int_equal(ph_monitor_unseen(p, &ref), 0);
+    ph_msg *prev = NULL;
+    for (uint64_t n = (choice >> 8) % p->mailbox.count; n; n--)
+      prev = prev ? prev->next : p->mailbox.head;
+    ph_msg *m = ph_recv_at(p, prev);
+    if (m->cls == PH_C_DOWN || choice >> 32 & 1)
+      ph_unrecv(p, m);
+    else
+      ph_msg_free(s, m);
+    ph_msg *down = ph_demonitor(p, ref, NULL);
+    assert_true(down && down->ref == ref);
+    ph_msg_free(s, down);
+  }
+  probe_clear(&a);
+  probe_clear(&b);
+  rig_end(&r);
+}
+
 static void a_watcher_that_ends_leaves_nothing_behind(void **) {
   rig r;
   probe a, b;
@@ -447,6 +478,7 @@ int main(void) {
       cmocka_unit_test(a_link_to_a_dead_pid_gives_noproc),
       cmocka_unit_test(a_monitor_brings_one_down),
       cmocka_unit_test(a_demonitor_takes_the_down_out_of_the_mailbox),
+      cmocka_unit_test(a_demonitor_finds_its_down_behind_any_backlog),
       cmocka_unit_test(a_watcher_that_ends_leaves_nothing_behind),
       cmocka_unit_test(names_are_unique_and_end_with_their_process),
   };

@@ -207,21 +207,20 @@ static void push_count(lua_State *L, const char *key, lua_Integer n) {
 /* (look): makes the reply. It stays on this node, so max_message does not apply. */
 static int make_reply(lua_State *L) {
   look *k = lua_touserdata(L, 1);
-  lua_Integer n = 0, active = 0, supervisors = 0;
   luaL_checkstack(L, 10, NULL);
   lua_newtable(L);
-  for (ph_sup_child *c = NULL; (c = ph_sup_next(k->sup, c)); n++) {
-    active += c->proc != NULL;
-    supervisors += c->supervisor;
-    if (k->op == PH_SUP_COUNT) continue;
-    push_child(k->ctx, L, c);
-    lua_rawseti(L, -2, n + 1);
-  }
   if (k->op == PH_SUP_COUNT) {
-    push_count(L, "specs", n);
-    push_count(L, "active", active);
-    push_count(L, "supervisors", supervisors);
-    push_count(L, "workers", n - supervisors);
+    ph_sup_counts n = ph_sup_count(k->sup);
+    push_count(L, "specs", (lua_Integer)n.specs);
+    push_count(L, "active", (lua_Integer)n.active);
+    push_count(L, "supervisors", (lua_Integer)n.supervisors);
+    push_count(L, "workers", (lua_Integer)(n.specs - n.supervisors));
+  } else {
+    lua_Integer n = 0;
+    for (ph_sup_child *c = NULL; (c = ph_sup_next(k->sup, c));) {
+      push_child(k->ctx, L, c);
+      lua_rawseti(L, -2, ++n);
+    }
   }
   uint32_t slot = lph_slot_new(k->ctx, L);
   k->reply = ph_msg_host(lph_sys(k->ctx), PH_C_REPLY, slot);
