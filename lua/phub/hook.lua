@@ -1,7 +1,7 @@
 -- The keys of the hooks, as core/hub/base/event.h has them, and `ANY`, which stands for the data in a handler's arguments.
 require "phub.internal.lua_version"
 local program = require "phub.internal.program"
-local renamed = require "phub.internal.renamed_hooks"
+local renamed = require "phub.internal.processhub_names".hooks
 local spelling = require "phub.internal.spelling"
 
 ---@class phub.hook

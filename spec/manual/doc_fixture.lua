@@ -39,7 +39,8 @@ local function with_modules(text)
   for name, code in text:gmatch "```lua\n%-%- ([%l_]+%.lua)\n(.-)```" do
     folders.write(folder .. "/" .. name, code)
   end
-  return { LUA_PATH = ("%s;%s/?.lua"):format(package.path, folder) }
+  local secret = text:find 'getenv "PHUB_GATEWAY_SECRET"' and ("s"):rep(32)
+  return { LUA_PATH = ("%s;%s/?.lua"):format(package.path, folder), PHUB_GATEWAY_SECRET = secret }
 end
 
 local APPLICATION = { "actor", "phub.gateway", "phub.http", "phub.sql", "phub.crypto", "exactly_once", "key = " }

@@ -1,6 +1,7 @@
 -- Moving children on demand: functions that take a hub first, for phub/hub/functions.lua.
 local core = require "phub.core"
 local departures = require "phub.strategy.departures"
+local processhub_names = require "phub.internal.processhub_names"
 local schema = require "phub.internal.schema"
 
 local moves = {}
@@ -31,8 +32,8 @@ local function timeout_of(n, name, options)
   if options == nil then return TIMEOUT end
   if type(options) ~= "table" then schema.argerror(n, name, "table", options, 4) end
   local key, message = schema.check(options, RULES[name])
-  if key ~= nil then return core.refuse("invalid_option", tostring(key), message) end
-  return options.timeout or TIMEOUT
+  if key == nil then return options.timeout or TIMEOUT end
+  return core.refuse("invalid_option", tostring(key), processhub_names.message_for(RULES[name], key, message))
 end
 
 function moves.drain(hub, options)

@@ -262,8 +262,8 @@ local OF_HUBS = {
   },
   {
     name = "missing_voters", severity = "warning",
-    advice = "Start each node, or run `phub forget NODE` if it is gone for good. If a majority is gone, run " ..
-      "`phub reset-cluster-size SIZE`.",
+    advice = "Start each node, or run `phub forget NODE` if it is gone for good. If a majority is gone " ..
+      "for good, run `phub reset-cluster-size SIZE`.",
     find = function(facts, report) report_nodes(report, "misses the vote of %s", facts.missing_voters) end,
   },
   {

@@ -5,6 +5,7 @@
 -- is declared beside the strategy's code, in core/hub/strategies/.
 local core = require "phub.core"
 local program = require "phub.internal.program"
+local processhub_names = require "phub.internal.processhub_names"
 local schema = require "phub.internal.schema"
 local methods = require "phub.strategy.methods"
 local sorted_keys = require "phub.internal.sorted_keys"
@@ -165,7 +166,7 @@ function builtin.wrong(strategy)
   end
   if type(options) ~= "table" then return "options are a table, got " .. schema.show(options) end
   local key, message = schema.check(options, definition.rules)
-  if key ~= nil then return message, tostring(key) end
+  if key ~= nil then return processhub_names.message_for(definition.rules, key, message), tostring(key) end
   for _, name in ipairs(definition.required) do
     if options[name] == nil then return "missing", name end
   end

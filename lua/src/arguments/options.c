@@ -212,6 +212,18 @@ static bool read_option(lua_State *L, lph_options *o, const char *key, int slot,
   return true;
 }
 
+static void refuse_unknown(lua_State *L, lph_options *o, const char *key) {
+  luaL_checkstack(L, 3, NULL);
+  lua_getglobal(L, "require");
+  lua_pushliteral(L, "phub.internal.processhub_names");
+  lua_call(L, 1, 1);
+  lua_getfield(L, -1, "explain");
+  lua_pushstring(L, key);
+  lua_call(L, 1, 1);
+  refuse(o, PH_EOPTION, key, lua_isnil(L, -1) ? "there is no such option" : lua_tostring(L, -1));
+  lua_pop(L, 2);
+}
+
 void lph_options_read(lua_State *L, int idx, int slot, ph_op_kind kind, lph_options *o) {
   memset(o, 0, sizeof *o);
   o->op.timeout = 10000;
@@ -223,7 +235,7 @@ void lph_options_read(lua_State *L, int idx, int slot, ph_op_kind kind, lph_opti
     if (!key)
       refuse(o, PH_EOPTION, "?", "names of options are strings");
     else if (!read_option(L, o, key, slot, kind))
-      refuse(o, PH_EOPTION, key, "there is no such option");
+      refuse_unknown(L, o, key);
   }
   o->op.existing_counts = kind == PH_OP_START && (o->op.is_repetition || o->is_redistribution);
   if (o->op.existing_counts) o->op.check_existing = false;

@@ -111,7 +111,8 @@ static void take_nodes(lua_State *L, const question *q, ph_ask *a) {
     }
     given = a->n;
     if (!a->wrong && given < needed)
-      REFUSE(L, q, a, "%d node%s instead of %d", (int)given, given == 1 ? "" : "s", (int)needed);
+      REFUSE(L, q, a, "%d node%s instead of %d%s", (int)given, given == 1 ? "" : "s", (int)needed,
+             given ? "" : " (to keep a child on certain nodes, give its spec `requires`)");
   }
   lua_settop(L, top - 1);
 }
