@@ -9,6 +9,7 @@
 --   function M.alter_handover_state(state, handover) return new_state end
 --   M.state_version = 2                                     -- of states that are saved or handed over; default 1
 --   function M.migrate_state(saved, from_version) return migrated end
+--   M.callback_timeout = 20000                              -- ms after which a callback crashes the server
 --
 -- All but init are optional: a call or cast to a module without the callback ends the server by an
 -- error, other messages are ignored. A new state of nil keeps the old one. If init has returned a

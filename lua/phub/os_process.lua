@@ -290,7 +290,7 @@ local function reason(what, value)
   return { what, value }
 end
 
-local server = {}
+local server = { callback_timeout = math.huge } -- a hub's limit must not cut the program's time to stop short
 
 -- The program begins after init. So whoever ends this server, also while the program is being started, waits for
 -- `terminate`, and that for the end of the program.

@@ -51,6 +51,18 @@ describe("phub.os_process", function()
     assert.equal(0, running(id))
   end))
 
+  it("leaves a program its stop_timeout, whatever the hub's callback_timeout is", inside(function()
+    assert(phub.stop(hub))
+    hub = assert(phub.start_link { hub_id = "programs", callback_timeout = 1 })
+    local path = os.tmpname()
+    local script = "trap 'sleep 0.3; echo done; exit' TERM; echo ready; while :; do sleep 0.01; done"
+    start { id = "a", cmd = { "sh", "-c", script }, output = path, stop_timeout = 60000 }
+    inside.soon(function() return read(path):find "ready" end)
+    stop "a"
+    assert.matches("done", read(path))
+    os.remove(path)
+  end))
+
   it("answers a stop that comes while the program is started once nothing of it is left", inside(function()
     local path, before = os.tmpname(), children()
     for ms = 0, 29 do

@@ -65,6 +65,7 @@ local function draw_options(plan)
     dsup_max_restarts = pick(2, 100),
     dsup_shutdown_timeout = plan.is_gentle and 60000 or pick(300, 5000, 20000),
     dsup_limit_action = plan.is_gentle and "backoff" or pick("backoff", "restart_all"),
+    callback_timeout = pick(nil, 1000, 5000), -- the callbacks of jobs take less
     max_concurrent_starts = plan.is_gentle and 1000 or pick(1, 2, 1000),
   }
 end
@@ -108,6 +109,7 @@ function plans.draw(seed, skipped)
     ids = pick(2, 4, 8),               -- of the children that anybody starts and stops
     kinds = pick({ "server" }, { "server", "server", "plain", "supervisor" }),
     has_handover_callbacks = chance(0.5),
+    callback_timeout = pick(nil, nil, 200, math.huge), -- of the module whose callbacks act
     nesting = pick(0.05, 0.2, 0.4),    -- the probability that a callback performs an action
     hooked = pick(0, 0.2, 0.8),        -- the share of hooks that have a handler from the start
     pause = pick(50, 200, 600),        -- the most ms between two scripts of a node

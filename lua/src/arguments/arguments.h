@@ -26,6 +26,7 @@ typedef struct lph_hub {
   bool needs_storage;          /* see hubs/in_memory.h */
   bool has_refused_saver;      /* ... and has logged that */
   bool declines_handover;      /* its migration strategy says `handover = false` */
+  uint64_t callback_timeout;   /* for its children, as in process/callback_timeout.h */
   int timer;                   /* see deadline.c; 0: none */
   lph_own *own;                /* by kind, in the object's user value; NULL: it has none */
   uint32_t *waiting;           /* futures of those that wait for its end */

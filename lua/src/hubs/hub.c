@@ -73,6 +73,9 @@ static lph_hub *new_object(lua_State *L, lph_ctx *ctx, ph_hub_config *c, int con
   lua_getfield(L, config, "needs_storage");
   hub->needs_storage = lua_toboolean(L, -1);
   lua_pop(L, 1);
+  lua_getfield(L, config, "callback_timeout");
+  hub->callback_timeout = lph_check_ms(L, -1, 0);
+  lua_pop(L, 1);
   if (lua_getfield(L, config, "hooks") == LUA_TTABLE)
     hub->hooks = lph_slot_new(ctx, L);
   else

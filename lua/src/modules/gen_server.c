@@ -4,6 +4,7 @@
 
 #include "modules/modules.h"
 #include "process/async.h"
+#include "process/callback_timeout.h"
 #include "process/heritage.h"
 #include "process/once.h"
 #include "process/outbox.h"
@@ -114,6 +115,7 @@ static int start(lua_State *L, bool link) {
     luaL_argerror(L, 1, "the module has no function init");
   }
   lua_pop(L, 1);
+  uint64_t callback_timeout = lph_module_timeout(L, 1);
   int n = read_options(L, 3, &o);
   if (n) return n;
   if (o.name && ph_whereis(ctx->sys, o.name, o.name_len)) return taken(L, ctx, &o);
@@ -125,6 +127,7 @@ static int start(lua_State *L, bool link) {
   lp->detached = !link && ctx->cur->kind != LPH_T_START;
   /* the main chunk's process stands for the OS process: it is linked to nothing by a start */
   rc = prepare(ctx, lp, &o, link && ctx->cur->proc != &ctx->main_proc);
+  if (rc == 0) rc = lph_timeout_set(lp, callback_timeout);
   if (rc == 0 && ctx->has_once) rc = lph_once->keep_args(L, lp, 2);
   if (rc < 0) {
     ph_exit(lp->p, ph_reason_get(ctx->sys, PH_REASON_KILLED));

@@ -6,20 +6,23 @@
 #include "process/lsched.h"
 #include "values/advice.h"
 
-void lph_find_wait(const lph_task *t, lph_wait_place *out) {
-  const lph_ctx *ctx = t->ctx;
+void lph_find_line(const lph_ctx *ctx, lua_State *co, lph_wait_place *out) {
   lua_Debug ar;
-  out->line = 0;
-  for (int level = 1; lua_getstack(t->L, level, &ar); level++) { /* level 0 is a C function */
-    lua_getinfo(t->L, "S", &ar);
+  for (int level = 0; lua_getstack(co, level, &ar); level++) {
+    lua_getinfo(co, "S", &ar);
     bool is_own =
         ctx->own_len && ar.srclen >= ctx->own_len && memcmp(ar.source, ctx->own, ctx->own_len) == 0;
     if (is_own || ar.what[0] == 'C') continue;
-    lua_getinfo(t->L, "l", &ar);
+    lua_getinfo(co, "l", &ar);
     out->line = ar.currentline;
     memcpy(out->source, ar.short_src, sizeof out->source);
     return;
   }
+}
+
+void lph_find_wait(const lph_task *t, lph_wait_place *out) {
+  out->line = 0;
+  lph_find_line(t->ctx, t->L, out);
 }
 
 typedef struct warning {

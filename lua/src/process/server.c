@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "hub/host/state.h"
+#include "process/callback_timeout.h"
 #include "process/conversion.h"
 #include "process/gate.h"
 #include "process/handover.h"
@@ -97,6 +98,7 @@ static void module_put(lph_ctx *ctx, lph_module *m) {
 
 void lph_server_release(lph_proc *lp) {
   lph_timers_end(lp);
+  lph_timeout_release(lp);
   if (lp->foreign) lph_once_release(lp);
   module_put(lph_proc_ctx(lp), lp->module);
   lph_slot_drop(lph_proc_ctx(lp), lp->state);
@@ -316,6 +318,7 @@ static int end_process(lua_State *, int, lua_KContext k) {
 static int terminated(lua_State *L, int status, lua_KContext k) {
   lph_task *t = (lph_task *)k;
   lph_proc *lp = t->proc;
+  lph_callback_ends(t);
   if (failed(status)) {
     ph_bytes_unref(t->ctx->env, t->stop);
     t->stop = reason_of_failure(L, t, status);
@@ -338,6 +341,7 @@ static int terminate(lua_State *L, lph_task *t) {
     lua_pushvalue(L, AT_STATE);
     lph_unpack_bytes(t->ctx, L, t->stop);
     int nargs = t->ctx->taps ? lph_tap_callback(L, t, 2) : 2;
+    lph_callback_begins(t);
     status = lua_pcallk(L, nargs, 0, AT_MSGH, (lua_KContext)t, terminated);
   }
   return terminated(L, status, (lua_KContext)t);
@@ -351,6 +355,7 @@ static void drop_message(lph_task *t) {
   ph_msg_free(t->ctx->sys, t->request);
   t->request = NULL;
   t->dispatched = false;
+  lph_callback_ends(t);
 }
 
 static int went_on(lua_State *L, int status, lua_KContext k);
@@ -366,6 +371,7 @@ static bool saves(lua_State *L, lph_task *t, int *status) {
   t->request = ph_msg_bytes(t->ctx->sys, PH_C_SAVE, NULL, 0);
   if (!t->request) luaL_error(L, "not enough memory");
   lua_pushvalue(L, AT_STATE);
+  lph_callback_begins(t);
   *status = lua_pcallk(L, 1, 2, AT_MSGH, (lua_KContext)t, went_on);
   return true;
 }
@@ -603,6 +609,7 @@ static int serve(lua_State *L, lph_task *t) {
     int nargs = push_callback(L, t, name), out, status;
     if (nargs >= 0) {
       if (ctx->taps) nargs = lph_tap_callback(L, t, nargs);
+      lph_callback_begins(t);
       status = lua_pcallk(L, nargs, LPH_RESULTS, AT_MSGH, (lua_KContext)t, went_on);
       if (!handled(L, t, status, &out)) return out;
     } else {

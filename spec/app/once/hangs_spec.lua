@@ -49,6 +49,29 @@ describe("a callback that hangs", function()
     assert.same({ "hanging", "a" }, { problem().kind, problem().child })
   end)
 
+  it("is not ended by the hub's callback_timeout", function()
+    local c <close> = once.placed(nil, nil, { hub = function(config) config.callback_timeout = 100 end })
+    assert.equal(1, c:call("a", "add", 1, 1000))
+    assert.equal(0, c:logged "callback_timeout")
+  end)
+
+  it("cannot have a callback_timeout in its module, and neither can actors", function()
+    local c <close> = once.cluster(function() once.callback_timeout = 100 end, { nodes = 1 })
+    local _, err = c[1]:run(once.call, "a", "get")
+    assert.equal("start_failed", err.code)
+    assert.matches("Remove callback_timeout from its module", err.reason)
+    assert.is_true(c[1]:run(function()
+      for _, pid in ipairs(require "phub.core".processes()) do
+        assert(require "phub.core".process_view(pid).module ~= once, "the refused server lives")
+      end
+      once.callback_timeout = math.huge
+      return once.call("a", "note", 1)
+    end))
+    assert.matches("option callback_timeout: actors have no time limit", c[1]:run(function()
+      return (select(2, pcall(require "phub.actor".start, { callback_timeout = 100 })))
+    end))
+  end)
+
   it("in a timer does not run again once it is abandoned", function()
     local c <close> = once.placed(function(code)
       function code.arm() gen_server.timer("hang", 10) end

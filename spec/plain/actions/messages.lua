@@ -4,6 +4,7 @@ local children = require "spec.plain.node.children"
 local draw = require "spec.plain.draw"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
+local timeouts = require "spec.plain.node.timeouts"
 
 local chance, one, pick = draw.chance, draw.one, draw.pick
 local message = program.message
@@ -36,6 +37,9 @@ return {
   end },
   { name = "server_stop", places = { process = true, server = true, coroutine = true }, run = function()
     calls.make("gen_server.stop", nil, pick(program.pid(), program.address()), draw.reason())
+  end },
+  { name = "hang", places = SERVERS, run = function()
+    if timeouts.is_limited() then pcall(phub.process.sleep, math.huge) end
   end },
   { name = "server_timer", places = SERVERS, run = function()
     calls.make("gen_server.timer", 0, pick("t", "u"), 1 + draw.ms(), { every = chance(0.2) })

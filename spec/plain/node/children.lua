@@ -5,6 +5,7 @@ local marks = require "spec.plain.node.marks"
 local phub = require "phub"
 local program = require "spec.plain.node.program"
 local report = require "spec.plain.report"
+local timeouts = require "spec.plain.node.timeouts"
 
 local gen_server, process = phub.gen_server, phub.process
 local act, chance, pick = program.act, draw.chance, draw.pick
@@ -47,7 +48,10 @@ function server.handle_call(state, message, from)
   return gen_server.noreply
 end
 
-function server.terminate() act "server" end
+function server.terminate(_, reason)
+  timeouts.check_reason(reason)
+  act "server"
+end
 
 function children.add_handover_callbacks()
   function server.prepare_handover_state(state)
@@ -58,6 +62,14 @@ function children.add_handover_callbacks()
     act "server"
     return state
   end
+end
+
+--- After add_handover_callbacks.
+function children.limit_callbacks()
+  for name, callback in pairs(server) do
+    if name ~= "init" then server[name] = timeouts.watch(callback) end
+  end
+  server.callback_timeout = program.plan.callback_timeout
 end
 
 --- A plain process's part in a handover. Returns the state with which it continues.

@@ -12,6 +12,7 @@ local readiness = require "phub.hub.readiness"
 local report = require "spec.plain.report"
 local sorted_keys = require "phub.internal.sorted_keys"
 local subjects = require "spec.plain.node.subjects"
+local timeouts = require "spec.plain.node.timeouts"
 
 local process = phub.process
 
@@ -100,6 +101,7 @@ function node.boot(setup)
   report.set_source("n" .. program.number, process.now)
   for i, name in ipairs(plan.actions) do program.actions[i] = entries.named[name] end
   if plan.has_handover_callbacks then children.add_handover_callbacks() end
+  children.limit_callbacks()
   for _, hub in ipairs(plan.hubs) do
     local config = configure(hub, setup.folder)
     process.spawn(function() keep_running(hub, config) end)
@@ -142,6 +144,7 @@ local is_listed = {}
 
 function node.audit()
   calls.audit()
+  timeouts.audit()
   for _, hub in ipairs(program.number == 1 and program.plan.hubs or {}) do
     for _, id in ipairs(jobs.judged_ids(hub)) do
       if not is_listed[id] then report.note("listed", id) end

@@ -31,6 +31,7 @@ local hub = {
 ---@field cluster_size? integer  how many nodes run actors; default 1, but required with `join` and a directory
 
 local RULES = { cluster_size = schema.integer(1, 1000), hub_id = schema.one_of(registry.HUB) }
+function RULES.callback_timeout() return "actors have no time limit, because they would replay the method" end
 for name in next, config.rules do
   RULES[name] = RULES[name] or function() end -- start_link checks the value
 end
