@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proc/growth.h"
 #include "proc/pacer.h"
 #include "proc/proc_int.h"
 
@@ -26,6 +27,7 @@ static void free_all(ph_sys *s) {
   ph_index_deinit(&s->links);
   ph_index_deinit(&s->names);
   ph__flow_deinit(s);
+  ph__growth_deinit(s);
   ph__spares_end(&s->spares.end);
   ph__pacer_free(s);
   ph_timers_deinit(&s->timers);
@@ -58,6 +60,7 @@ int ph_sys_init(ph_sys *s, const ph_env *env, const ph_sys_host *host, const ph_
   ph_index_init(&s->refs, env);
   ph_index_init(&s->links, env);
   ph_index_init(&s->names, env);
+  ph_index_init(&s->crowded, env);
   ph_index_init(&s->full, env);
   ph_list_init(&s->woken);
   ph_list_init(&s->waking);

@@ -25,7 +25,9 @@ groups:
           summary: "Hub {{ $labels.hub }} on {{ $labels.instance }}: {{ $labels.kind }}. `phub status` says what to do."
 
       - alert: PhubProblem
-        expr: phub_hub_problems{severity="warning", kind!~"single_copies|waiting_children|hanging|late_archive"} > 0
+        expr: >
+          phub_hub_problems{severity="warning",
+            kind!~"single_copies|waiting_children|hanging|late_archive|stuck_callback|growing_mailbox"} > 0
         for: 5m
         annotations:
           summary: "Hub {{ $labels.hub }} on {{ $labels.instance }}: {{ $labels.kind }}. `phub status` says what to do."
@@ -93,6 +95,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Children of hub {{ $labels.hub }} keep failing and restarting."
+
+      # A node has watched these two for a while before it reports them.
+      - alert: PhubCallbackStuck
+        expr: phub_hub_problems{kind="stuck_callback"} > 0
+        for: 1m
+        annotations:
+          summary: "A callback in hub {{ $labels.hub }} on {{ $labels.instance }} seems to be stuck. `phub status` names its line."
+
+      - alert: PhubMailboxGrowing
+        expr: phub_hub_problems{kind="growing_mailbox"} > 0
+        for: 1m
+        annotations:
+          summary: "A mailbox in hub {{ $labels.hub }} on {{ $labels.instance }} keeps growing. `phub status` names its process."
 
       - alert: PhubMethodHangs
         expr: phub_oldest_callback_seconds > 300

@@ -195,6 +195,27 @@ tests:
             exp_annotations:
               summary: "The archive of hub h gets no new points. See the log of its archiver."
 
+  - interval: 1m
+    input_series:
+      - { series: 'phub_hub_problems{job="phub",instance="a",hub="h",kind="stuck_callback",severity="warning"}', values: 0x10 2x30 }
+      - { series: 'phub_hub_problems{job="phub",instance="b",hub="h",kind="growing_mailbox",severity="warning"}', values: 0x10 1x30 }
+    alert_rule_test:
+      - { alertname: PhubCallbackStuck, eval_time: 11m, exp_alerts: [] }
+      - { alertname: PhubMailboxGrowing, eval_time: 11m, exp_alerts: [] }
+      - { alertname: PhubProblem, eval_time: 30m, exp_alerts: [] }
+      - alertname: PhubCallbackStuck
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: { job: phub, instance: a, hub: h, kind: stuck_callback, severity: warning }
+            exp_annotations:
+              summary: "A callback in hub h on a seems to be stuck. `phub status` names its line."
+      - alertname: PhubMailboxGrowing
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: { job: phub, instance: b, hub: h, kind: growing_mailbox, severity: warning }
+            exp_annotations:
+              summary: "A mailbox in hub h on b keeps growing. `phub status` names its process."
+
   # Node b was down during the backup, which is from the second hour.
   - interval: 4m
     input_series:

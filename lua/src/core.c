@@ -136,6 +136,7 @@ static lph_ctx *context_new(lua_State *L) {
   ctx->fork_gen = lph_fork_generation;
   ctx->max_message = 64 << 20;
   ph_list_init(&ctx->starts);
+  ph_list_init(&ctx->busy_servers);
   ph_list_init(&ctx->results);
   ph_list_init(&ctx->orphans);
   ph_list_init(&ctx->enders);

@@ -12,6 +12,7 @@ local sorted_keys = require "phub.internal.sorted_keys"
 local timestamp = require "phub.internal.timestamp"
 local transfers = require "phub.inspect.transfers"
 local trial = require "phub.inspect.trial"
+local troubles = require "phub.inspect.troubles"
 local zone_problems = require "phub.inspect.zone_problems"
 
 ---@class (partial) phub.problem.facts : phub.hub_stats
@@ -313,6 +314,8 @@ local OF_HUBS = {
   },
   rejections.failing_children,
   rejections.failing_moves,
+  troubles.stuck_callback,
+  troubles.growing_mailbox,
   {
     name = "kept_children", severity = "warning", allows_stop = true,
     advice = "Do not switch this node off yet. `phub why ID` shows why the other nodes cannot run a child.",

@@ -20,6 +20,9 @@ extern const luaL_Reg lph_rejection_functions[], lph_trial_functions[];
 void lph_set_rejection(lua_State *L, const ph_rejection *x);
 extern const luaL_Reg lph_inspect_functions[], lph_notify_functions[], lph_processes_functions[];
 
+/* troubles.c */
+extern const luaL_Reg lph_trouble_functions[];
+
 /* log.c */
 void lph_open_log(lph_ctx *ctx, lua_State *L);
 void lph_open_series(lph_ctx *ctx, lua_State *L);

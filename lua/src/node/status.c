@@ -118,6 +118,7 @@ void lph_open_status(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_rejection_functions);
   lph_setfuncs(ctx, L, lph_trial_functions);
   lph_setfuncs(ctx, L, lph_processes_functions);
+  lph_setfuncs(ctx, L, lph_trouble_functions);
   lph_setfuncs(ctx, L, lph_observe_functions);
   lph_setfuncs(ctx, L, lph_terminal_functions);
   lph_setfuncs(ctx, L, lph_notify_functions);

@@ -124,15 +124,25 @@ static void drop(search *x, ph_pid pid) {
   x->length = count;
 }
 
-/* True if the wait of t closes a circle, whose processes are then the path of x.
- * worker: for which t has waited until now, or 0 for its current wait. */
-static bool find(search *x, const lph_task *t, ph_pid worker, bool for_ever) {
-  if (!lph_waits_itself(t) || worker == t->self) return false;
+static void begin(search *x, const lph_task *t, bool for_ever) {
   x->start = t;
   x->for_ever = for_ever;
   x->steps = x->calls = 0;
   x->path[0] = t->self;
   x->length = 1;
+}
+
+bool lph_is_in_circle(const lph_task *t) {
+  search x;
+  begin(&x, t, false);
+  return t == blocked(t->ctx->sys, t->self) && follow(&x, t);
+}
+
+/* True if the wait of t closes a circle, whose processes are then the path of x.
+ * worker: for which t has waited until now, or 0 for its current wait. */
+static bool find(search *x, const lph_task *t, ph_pid worker, bool for_ever) {
+  if (!lph_waits_itself(t) || worker == t->self) return false;
+  begin(x, t, for_ever);
   if (!(worker ? leads_back(x, worker) : follow(x, t))) return false;
   drop_workers(x);
   drop(x, worker);

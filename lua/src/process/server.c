@@ -856,8 +856,10 @@ static ph_run fail_callback(lph_proc *lp, ph_bytes *reason) {
 static ph_run after(lph_proc *lp, lph_outcome o) {
   lph_task *t = lp->task;
   ph_bytes *reason = lp->exit_reason;
-  if (o.why == LPH_WAITS) return PH_RUN_WAIT;
-  if (o.why == LPH_GIVES_WAY) return PH_RUN_AGAIN;
+  if (o.why == LPH_WAITS || o.why == LPH_GIVES_WAY) {
+    if (ph_list_empty(&t->list)) ph_list_push(&t->ctx->busy_servers, &t->list);
+    return o.why == LPH_WAITS ? PH_RUN_WAIT : PH_RUN_AGAIN;
+  }
   if (o.why == LPH_EXITS && !reason) return PH_RUN_WAIT; /* it was killed, and ends now */
   if (o.why == LPH_DIES) {
     ph_bytes_unref(lph_proc_ctx(lp)->env, reason);
