@@ -114,6 +114,7 @@ describe("every function:", function()
       R("#3 to 'restart_children' %(table expected, got number", HUB, "c", 1),
       K("invalid_argument", "selector", HUB, {}),
       K("invalid_argument", "children", HUB, { 1 }), K("invalid_option", "max_down", HUB, "c", { max_down = 0 }),
+      E("no_child", HUB, setmetatable({ "c" }, { __index = function() return "d" end })),
       E("no_child", HUB, "c"), E("no_child", HUB, { LONG }), E("not_alive", "nobody", "c") },
     restart_child = { R("#2 to 'restart_child' %(child id or spec expected, got nil", HUB),
       R("#3 to 'restart_child' %(table expected, got number", HUB, "c", 1),

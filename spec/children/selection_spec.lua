@@ -20,6 +20,7 @@ local function define_worker()
     return {}
   end
   function worker.handle_call() return true end
+  function worker.handle_cast(_, selector) phub.restart_children("h", selector, { max_down = 2 }) end
 end
 
 local function spec_of(id) return { id = id, start = { "worker", "start", { id } } } end
@@ -359,6 +360,14 @@ describe("restart_children", function()
     end)
     cluster:sleep(1000)
     assert.same({ a = 2, b = 1 }, starts(cluster))
+  end)
+
+  it("restarts its caller last", function()
+    local cluster <close> = new_cluster()
+    cluster[1]:run(start, { "a", "b", "c", "d" })
+    cluster[1]:run(phub.cast, "h", "a", { prefix = "" })
+    cluster:sleep(1000)
+    assert.same({ a = 2, b = 2, c = 2, d = 2 }, starts(cluster))
   end)
 
   it("restarts the replicas of a child one at a time, and selects it by any of its nodes", function()

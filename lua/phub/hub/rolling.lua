@@ -34,12 +34,15 @@ local OPTIONS = { max_down = schema.integer(1), timeout = schema.ms }
 local function distinct_ids(list)
   local ids, is_listed = {}, {}
   for key, id in next, list do
-    local is_item = math.type(key) == "integer" and key >= 1 and key <= #list and type(id) == "string"
+    local is_item = math.type(key) == "integer" and key >= 1 and key <= rawlen(list) and type(id) == "string"
     if not is_item then return core.refuse("invalid_argument", "children", "a list of ids or a selector expected") end
   end
-  for _, id in ipairs(list) do
-    if not is_listed[id] then table.insert(ids, id) end
-    is_listed[id] = true
+  for i = 1, rawlen(list) do
+    local id = rawget(list, i)
+    if id and not is_listed[id] then
+      table.insert(ids, id)
+      is_listed[id] = true
+    end
   end
   return ids
 end
@@ -51,12 +54,25 @@ end
 ---@return any selector  if there is one; or the error
 local function choose(hub_id, which, ms)
   if type(which) == "string" then return { which } end
-  if which[1] ~= nil then return distinct_ids(which) end
+  if rawget(which, 1) ~= nil then return distinct_ids(which) end
   local selector, err = selection.check(which)
   if not selector then return nil, err end
   local ids
   ids, err = selection.ids(hub_id, selector, math.max(ms, TIMEOUT_MS))
   return ids, err or selector
+end
+
+--- Takes the caller's own id off the list, if the caller is one of these children. Returns a list of that id.
+---@param hub_id string
+---@param ids string[]
+---@return string[]
+local function take_own(hub_id, ids)
+  local own = (core.info(core.self()) or {}).child
+  if not own or own.hub ~= hub_id then return {} end
+  for i, id in ipairs(ids) do
+    if id == own.id then return { table.remove(ids, i) } end
+  end
+  return {}
 end
 
 --- Calls `visit` for each id, in at most `max_down` processes at once. After a failure no further call begins.
@@ -99,7 +115,8 @@ function rolling.run(name, hub, which, options, act)
   if refusal then return nil, refusal end
   core.check_wait()
   local hub_id = type(hub) == "string" and hub or hub.hub_id
-  local ms = options.timeout or TIMEOUT_MS
+  local ms = rawget(options, "timeout") or TIMEOUT_MS
+  local max_down = rawget(options, "max_down") or 1
   local ids, selector = choose(hub_id, which, ms)
   if not ids then return nil, selector end
   local result = { changed = 0, unchanged = 0, down = {} }
@@ -118,12 +135,16 @@ function rolling.run(name, hub, which, options, act)
     return true
   end
 
-  local failure = roll(ids, options.max_down or 1, function(id)
+  local function visit_unless_ended(id)
     local _, err = visit(id)
     local has_ended = selector and err and err.code == "no_child"
     if err and not has_ended then return nil, err end
     return true
-  end)
+  end
+
+  -- The caller's own change may end it, and this loop with it.
+  local last = take_own(hub_id, ids)
+  local failure = roll(ids, max_down, visit_unless_ended) or roll(last, 1, visit_unless_ended)
   if not failure then return result end
   failure.changed = result.changed
   return nil, failure

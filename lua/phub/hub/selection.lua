@@ -320,9 +320,10 @@ function selection.children(hub, given, options)
   local key, message = schema.check(options, OPTIONS)
   if key ~= nil then return core.refuse("invalid_option", tostring(key), message) end
   core.check_wait()
-  local page = {}
-  err = selection.each(hub, selector, options, function(child)
-    if #page == options.limit then
+  local page, limit = {}, rawget(options, "limit")
+  local checked = { limit = limit, after = rawget(options, "after"), timeout = rawget(options, "timeout") }
+  err = selection.each(hub, selector, checked, function(child)
+    if #page == limit then
       page.next = page[#page].id
       return true
     end
@@ -341,7 +342,7 @@ function selection.stop_children(hub, given, options)
   err = err or selection.refuse_journal "stop_children with a selector"
   if not selector or err then return nil, err end
   core.check_wait()
-  local timeout = options and options.timeout
+  local timeout = options and rawget(options, "timeout")
   local ids
   ids, err = selection.ids(hub, selector, not schema.ms(timeout) and timeout or nil) -- the stop refuses a wrong one
   if not ids then return nil, err end
