@@ -101,6 +101,13 @@ function selected.counted(count) return ("%d %s"):format(count, count == 1 and "
 ---@field participle string  the field of the JSON, and a word of the messages
 ---@field concurrency integer
 
+---@param err phub.error  of a restart or a stop
+---@return boolean
+local function is_missing_child(err)
+  local of_stop = err.code == "stop_failed" and err.errors[1]
+  return err.code == "no_child" or of_stop and of_stop.reason == "not_found"
+end
+
 --- Puts the question for each child, and prints the outcome. After a failure no further child is touched. A child
 --- that has ended since it was selected is skipped.
 ---@param given table
@@ -113,7 +120,7 @@ function selected.apply(given, node, selection, action)
   bulk.each(action.participle, selection.ids, action.concurrency, function(id)
     local nodes, err = node:ask({ action.question, id, CHILD_MS, selection.hub }, 2 * CHILD_MS)
     is_done[id] = nodes and true
-    if not err or err.code == "no_child" then return false end
+    if not err or is_missing_child(err) then return false end
     table.insert(failures, { id = id, error = tostring(err) })
     err.message = ("%s: %s"):format(id, err.message)
     code = command.failed(err)
