@@ -1,8 +1,6 @@
 #include "storage/keys/key_record.h"
 
-#include <openssl/evp.h>
-#include <stdatomic.h>
-
+#include "base/sha256.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -23,25 +21,9 @@ lph_key_summary lph_key_summarise(ph_key value) {
   return s;
 }
 
-/* SHA256() would look the algorithm up by its name at each call. */
-static const EVP_MD *fetch_sha256(void) {
-  static EVP_MD *_Atomic kept;
-  EVP_MD *known = kept;
-  if (known) return known;
-  EVP_MD *fetched = EVP_MD_fetch(NULL, "SHA256", NULL);
-  if (atomic_compare_exchange_strong(&kept, &known, fetched)) return fetched;
-  EVP_MD_free(fetched);
-  return known;
-}
-
-int lph_sha256(ph_key text, uint8_t out[LPH_SHA256]) {
-  const EVP_MD *sha256 = fetch_sha256();
-  return sha256 && EVP_Digest(text.p, text.n, out, NULL, sha256, NULL) ? 0 : PH_ECRYPTO;
-}
-
 int lph_key_digest(ph_key key, uint8_t out[LPH_KEY_DIGEST]) {
-  uint8_t whole[LPH_SHA256];
-  if (lph_sha256(key, whole)) return PH_ECRYPTO;
+  uint8_t whole[PH_SHA256_BYTES];
+  if (ph_sha256(key.p, key.n, whole)) return PH_ECRYPTO;
   memcpy(out, whole, LPH_KEY_DIGEST);
   return 0;
 }

@@ -12,8 +12,6 @@ typedef struct lph_key_summary {
 
 lph_key_summary lph_key_summarise(ph_key value);
 
-enum { LPH_SHA256 = 32 };
-[[nodiscard]] int lph_sha256(ph_key text, uint8_t out[LPH_SHA256]);        /* PH_ECRYPTO */
 [[nodiscard]] int lph_key_digest(ph_key key, uint8_t out[LPH_KEY_DIGEST]); /* PH_ECRYPTO */
 /* The same from the name of the key's record, which has the digest after an erasure. */
 [[nodiscard]] int lph_key_digest_of_record(ph_key name, uint8_t out[LPH_KEY_DIGEST]);

@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "base/index.h"
+#include "base/sha256.h"
 #include "context/context.h"
 #include "hub/host/backup.h"
 #include "hub/host/segment.h"
 #include "storage/backup.h"
-#include "storage/keys/key_record.h"
 #include "storage/sqlite/sql.h"
 
 #define SORTER  "phub.backup.sorter"
@@ -43,10 +43,10 @@ static bool take(ph_key *in, entry *out) {
 }
 
 /* Keys are compared by their digests, because a deletion has nothing else. */
-static ph_key key_digest(lua_State *L, const entry *e, uint8_t out[LPH_SHA256]) {
+static ph_key key_digest(lua_State *L, const entry *e, uint8_t out[PH_SHA256_BYTES]) {
   if (e->is_deletion || !e->is_record) return e->key;
-  if (lph_sha256(e->key, out)) luaL_error(L, "SHA-256 has failed");
-  return (ph_key){(const char *)out, LPH_SHA256};
+  if (ph_sha256(e->key.p, e->key.n, out)) luaL_error(L, "SHA-256 has failed");
+  return (ph_key){(const char *)out, PH_SHA256_BYTES};
 }
 
 static ph_key check_bytes(lua_State *L, int arg) {
@@ -120,7 +120,7 @@ static int sorter_add(lua_State *L) {
   const sorter *s = check_sorter(L);
   ph_key in = check_bytes(L, 2);
   for (entry e; take(&in, &e);) {
-    uint8_t digest[LPH_SHA256];
+    uint8_t digest[PH_SHA256_BYTES];
     lph_bind_bytes(s->insert, 1, e.id);
     sqlite3_bind_int(s->insert, 2, e.rank);
     lph_bind_bytes(s->insert, 3, key_digest(L, &e, digest));
@@ -134,7 +134,7 @@ static int sorter_add(lua_State *L) {
 
 static bool has_same_key(lua_State *L, const entry *a, const entry *b) {
   if (a->is_deletion == b->is_deletion) return ph_key_is(&a->key, b->key.p, b->key.n);
-  uint8_t digest[LPH_SHA256]; /* only one of them needs it */
+  uint8_t digest[PH_SHA256_BYTES]; /* only one of them needs it */
   ph_key x = key_digest(L, a, digest), y = key_digest(L, b, digest);
   return ph_key_is(&x, y.p, y.n);
 }
@@ -240,7 +240,7 @@ static void grow(lua_State *L, digests *d) {
 
 static slot *slot_of(lua_State *L, digests *d, const entry *e) {
   if (8 * d->used >= 7 * d->size) grow(L, d);
-  uint8_t digest[LPH_SHA256];
+  uint8_t digest[PH_SHA256_BYTES];
   ph_key key = key_digest(L, e, digest);
   uint64_t child = ph_hash(e->id.p, e->id.n, d->seed);
   uint64_t name = ph_hash(key.p, key.n, ph_hash64(child + (uint64_t)e->rank)) | 1;
