@@ -148,7 +148,7 @@ static bool overrun(const ph__link *l) {
 int ph__flow_received(ph__link *l, const uint8_t *p, size_t n, size_t wire) {
   l->received += wire;
   if (overrun(l)) return PH_EMALFORMED;
-  if (l->relayed) l->node->kept.arrived++;
+  if (l->relayed && l->node->kept.session) l->node->kept.arrived++;
   l->owed += l->ahead;
   l->ahead = 0;
   l->unconsumed += wire;

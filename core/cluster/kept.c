@@ -9,7 +9,9 @@
  *
  * A session is the time in which nothing was lost. Whoever loses something (a link broke, memory
  * was lacking, the node was down) begins another one, with a higher number. The other end then
- * begins again too, and both tell their other machine (LINK_RESET). */
+ * begins again too, and both tell their other machine (LINK_RESET).
+ *
+ * The stream to a stalled node outlasts its session. Nothing is counted until the next one. */
 #include <string.h>
 
 #include "cluster/internal.h"
@@ -41,7 +43,7 @@ void ph__kept_add(ph__node *node, ph__message *m) {
 
 int ph__kept_had(ph__node *node, uint64_t had) {
   ph__kept *k = &node->kept;
-  if (had <= k->had) return 0;
+  if (!k->session || had <= k->had) return 0;
   if (had - k->had > k->count) return PH_EMALFORMED;
   for (; k->had < had; k->had++, k->count--)
     ph_free(&node->c->env, PH_CONTAINER(ph_list_pop(&k->sent), ph__message, in_queue));

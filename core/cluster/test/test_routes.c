@@ -613,6 +613,29 @@ static void the_newer_of_two_groups_stays(void **) {
   sim_end(&s);
 }
 
+static void a_stall_behind_a_relay_sends_no_malformed_bytes(void **) {
+  sim s;
+  sim_world(&s, 1, 3);
+  sim_cut(&s, 0, 1, true);
+  assert_true(sim_until(&s, zero_and_one_relayed, 10000));
+  sim_talk(&s);
+  s.n[1].frozen = true;
+  sim_ms(&s, 70000);
+  assert_non_null(strstr(s.n[0].last_warning, "has stalled"));
+  assert_null(sim_peer_of(&s, 0, sim_name(1)));
+  for (int i = 0; i < 10; i++) sim_say(&s, 1, sim_name(0));
+  sim_ms(&s, 100);
+  int warnings = s.n[1].warnings;
+  ph__stream_reset(sim_node_at(&s, 0, 1));
+  sim_ms(&s, 5000);
+  s.n[1].frozen = false;
+  assert_true(sim_until(&s, sim_view, 10000));
+  sim_ms(&s, 1000);
+  sim_talk(&s);
+  assert_int_equal(s.n[1].warnings, warnings);
+  sim_end(&s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(cut_pair_goes_on_over_a_third),
@@ -633,6 +656,7 @@ int main(void) {
       cmocka_unit_test(reset_is_seen_at_both_ends),
       cmocka_unit_test(a_loss_between_two_ways_repeats_nothing),
       cmocka_unit_test(a_refusal_says_nothing_about_the_loss_of_a_later_link),
+      cmocka_unit_test(a_stall_behind_a_relay_sends_no_malformed_bytes),
       cmocka_unit_test(relay_keeps_little),
       cmocka_unit_test(flood_over_a_relay_arrives),
       cmocka_unit_test(woken_node_waits_for_the_others),
