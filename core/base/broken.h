@@ -304,6 +304,8 @@
     "a start fails while the children of its rollback still run") \
   X(REQUEST_ORDER, "a request may begin before an earlier one for its id", \
     "a child that was stopped and started again is gone") \
+  X(GRACE, "no child waits for a lost node", "a short partition restarts children") \
+  X(BLOCKER, "a child that has blocked its node is placed as usual", "it blocks the next node") \
   X(TOPIC_UNLISTED, "a relay collects from unlisted nodes", "messages arrive twice") \
   X(TOPIC_RELAY_PEERS, "a relay lists only the target's peers", "messages are lost") \
   X(TOPIC_LOST_MARK, "a relay drops nothing after a lost mark", "messages arrive twice") \

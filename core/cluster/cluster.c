@@ -226,6 +226,10 @@ void ph_cluster_alive(ph_cluster *c, uint64_t now) {
   if (now > c->alive) c->alive = now;
 }
 
+void ph_cluster_blocker(ph_cluster *c, ph_blocker blocker) {
+  c->blocker = blocker;
+}
+
 static int send_to(ph_cluster *c, uint64_t peer, const void *p, size_t n) {
   if (n > c->max_message) return PH_ETOOLARGE;
   ph__node *node = ph__node_of(c, peer);

@@ -14,6 +14,7 @@
 #ifndef PH_CLUSTER_CLUSTER_H
 #define PH_CLUSTER_CLUSTER_H
 
+#include "base/blocker.h"
 #include "base/list.h"
 #include "net/transport.h"
 
@@ -62,6 +63,8 @@ enum {                    /* events, to the other machine */
                           others do not link this one any more */
        PH_EV_RESUMED,  /* this OS process was stopped from a until b, ns; before the events that
                           follow from that */
+       PH_EV_BLOCKED,  /* a, b = the ph_blocker of a node that is past stall_timeout, bytes = its
+                          name; before the NODE_DOWN of that stall, also if it was never up */
        PH_EV_RENEWED   /* a = incarnation, which this node has from now on; before any NODE_UP:
                          others remembered a later one of its name than the clock had given it */
 };
@@ -121,6 +124,8 @@ void ph_cluster_turn(ph_cluster *c); /* runs what is due; writes what this turn 
 uint64_t ph_cluster_next(const ph_cluster *c); /* when turn is wanted again, ns */
 /* The other machine says it lives: heartbeats carry the time since its last turn. */
 void ph_cluster_alive(ph_cluster *c, uint64_t now);
+/* The child that has blocked the other machine since that turn, or none. Heartbeats carry it. */
+void ph_cluster_blocker(ph_cluster *c, ph_blocker blocker);
 
 /* Nodes vouch for each other by their heartbeats: a hub that has such leases from enough others may
  * run children, for those others wait until the leases are over before they take anything over. */

@@ -1,29 +1,42 @@
 /* Heartbeats [5, seq, stall ms, digest, arrived, repeated, lease ms]: that a node lives, how long
  * its other machine has been away, whether it knows the same link states, on a relayed stream what
- * has arrived there (kept.c), and for how long it vouches for the other node (vouch.c). */
+ * has arrived there (kept.c), and for how long it vouches for the other node (vouch.c).
+ * While a child blocks the other machine, the two numbers of its ph_blocker follow. */
 #include "cluster/internal.h"
 
 enum { DIFFER_AGAIN = 64 };
 
 void ph__heartbeat_send(ph__link *l) {
   ph_cluster *c = l->c;
-  ph_buf *b = ph__control(c, PH_M_HEARTBEAT, 6);
+  ph_buf *b = ph__control(c, PH_M_HEARTBEAT, c->blocker.child ? 8 : 6);
   ph_w_uint(b, c->beat_seq);
   ph_w_uint(b, ph__stall(c));
   ph_w_uint(b, c->digest);
   ph_w_uint(b, l->relayed ? l->node->kept.arrived : 0);
   ph__vouch_write(l->node, b);
+  if (c->blocker.child) {
+    ph_w_uint(b, c->blocker.hub);
+    ph_w_uint(b, c->blocker.child);
+  }
   (void)ph__control_end(l);
+}
+
+/* Once for each stall, because a restart of the child on request ends what the event has begun. */
+static void tell_blocker(ph__node *node, ph_blocker blocker) {
+  if (blocker.child && blocker.child != node->blocker)
+    ph__tell(node->c, PH_EV_BLOCKED, blocker.hub, blocker.child, node->name, node->name_len);
+  node->blocker = blocker.child;
 }
 
 /* Past stall_timeout the node is down though its link is not. When it runs again the link is made
  * anew, so that the other side learns (LINK_RESET) that frames were lost. */
-static int judge_stall(ph__link *l, uint64_t stall) {
+static int judge_stall(ph__link *l, uint64_t stall, ph_blocker blocker) {
   ph_cluster *c = l->c;
   ph__node *node = l->node;
   node->stall = stall;
   if (node->hidden) return 0;
   bool stalled = c->stall_timeout && stall > c->stall_timeout;
+  tell_blocker(node, stalled ? blocker : (ph_blocker){0});
   if (stalled == node->stalled) return 0;
   node->stalled = stalled;
   if (stalled) {
@@ -55,10 +68,13 @@ int ph__heartbeat_receive(ph__link *l, ph_reader *r, uint32_t fields) {
       ph_r_uint(r, &digest) < 0 || ph_r_uint(r, &had) < 0 || ph_r_uint(r, &repeated) < 0 ||
       ph_r_uint(r, &ms) < 0)
     return PH_EMALFORMED;
+  ph_blocker blocker = {0};
+  if (fields < 8 || ph_r_uint(r, &blocker.hub) < 0 || ph_r_uint(r, &blocker.child) < 0)
+    blocker.child = 0;
   if (l->relayed && ph__kept_had(l->node, had) < 0) return PH_EMALFORMED;
   if (!l->relayed && !l->node->hidden) compare(l, digest);
   ph__vouch_read(l->node, seq, stall, repeated, ms);
-  return judge_stall(l, stall);
+  return judge_stall(l, stall, blocker);
 }
 
 void ph__heartbeat_scan(ph_cluster *c, uint64_t now) {

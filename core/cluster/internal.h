@@ -245,6 +245,7 @@ struct ph__node {
                          or gone */
   bool refused;       /* nothing listened any more at its address: it has ended, whoever links it */
   uint64_t stall;     /* its other machine's, as last said, ms */
+  uint64_t blocker;   /* ph_blocker.child that was told for this stall; 0: none */
   bool left, disconnected, stalled, xoff;
   bool hidden; /* it only asks, or this node does: hidden.c */
   size_t name_len;
@@ -350,6 +351,7 @@ struct ph_cluster {
   uint64_t due, beat_due; /* next scan, next heartbeats */
   uint64_t scan_after;    /* not before this, for a scan looks at all nodes */
   uint64_t seen, alive;   /* last entry; last turn of the other machine */
+  ph_blocker blocker;     /* of the other machine */
   uint64_t beat_seq, probe_seq;
   uint64_t beats[PH__BEATS]; /* when they were sent */
   bool leaving;

@@ -20,7 +20,7 @@ local start_result = {}
 ---@field reason any  a code, `{ "error", message, traceback }`, or the child's own reason
 ---@field message? string  more about a code, for people
 ---@field pid? phub.pid  of one that had been started already
----@field waiting? "backoff"|"labels"|"moving"|"node_down"|"partitioned"|"state"|"asleep"  why that one does not run
+---@field waiting? "backoff"|"blocked"|"labels"|"moving"|"node_down"|"partitioned"|"state"|"asleep"  why that one does not run
 
 ---@class phub.start_result : phub.start_result_functions
 ---@field status "ok"|"error"

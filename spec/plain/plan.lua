@@ -76,6 +76,9 @@ local function draw_hub(id, plan, skipped)
   hub.factor = hub.storage == "database" and 1 or pick(1, 1, 1, 1, 2, 3, "cluster_size")
   hub.observer = chance(0.3) and plan.nodes + 1 or nil
   for _, kind in ipairs(KINDS) do hub.strategies[kind] = draw_strategy(kind, hub, plan, skipped) end
+  local allows_grace = hub.storage ~= "database" and hub.strategies.redundancy.name == "singularity" and
+    hub.strategies.partition_tolerance.name == "divergence"
+  hub.options.nodedown_grace_period = allows_grace and pick(0, 3000, 30000, 30000) or 0
   hub.durable = hub.factor == 1 and pick(0, 0.4, 0.9) or 0
   hub.is_guided = hub.strategies.distribution.name == "guided"
   hub.static = not hub.is_guided and chance(0.4) and { id .. ":keep3", "c1" } or {}

@@ -6,6 +6,7 @@
 #ifndef PH_HUB_HUB_H
 #define PH_HUB_HUB_H
 
+#include "base/blocker.h"
 #include "base/buf.h"
 #include "hub/base/spec.h"
 #include "hub/host/node.h"
@@ -98,6 +99,7 @@ typedef struct ph_hub_config { /* times in ms */
   uint64_t max_seconds;
   bool restart_all; /* dsup_limit_action */
   uint64_t shutdown_timeout;
+  uint64_t grace; /* nodedown_grace_period: see members/absent.h */
   uint32_t max_concurrent_starts;
   uint64_t founding_timeout; /* longest wait for ph_node_all_joined; UINT64_MAX: for ever */
   /* A cluster is founded only with so many members, and always with a majority. 0: not given.
@@ -291,8 +293,14 @@ bool ph_row_is_here(const ph_row *r);
 bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n);
 /* a local instance first, else by node name; 0: none */
 ph_pid ph_row_pid(ph_hub *h, const ph_row *r);
-/* "backoff", "moving", "partitioned", "node_down", "state", "asleep"; NULL: it runs */
+/* "backoff", "moving", "partitioned", "node_down", "blocked", "state", "asleep"; NULL: it runs */
 const char *ph_row_waiting(ph_hub *h, const ph_row *r);
+/* The node that the child has blocked, or during whose grace it waits; NULL: there is none. */
+const char *ph_row_awaited_node(const ph_hub *h, const ph_row *r);
+/* Children that have blocked their nodes: see placement/blockers.h. */
+ph_blocker ph_child_as_blocker(const struct ph_child *c); /* only reads */
+void ph_hub_each_blocker(ph_hub *h, void (*each)(void *ctx, ph_key id), void *ctx);
+void ph_hub_unblock(ph_hub *h, const ph_row *r); /* ends the child's marks on this node */
 typedef struct ph_holder { /* a node that has the child; it may be about to enter the view */
   const ph_nodeent *node;
   const char *state; /* "running", "starting", "stopping"; as above "backoff", "state", "asleep" */

@@ -77,6 +77,7 @@ typedef struct ph_node {
   ph_hub_host hub_host;
   ph_join_hooks join_hooks;       /* unset: the node has no join list */
   ph_list hubs;                   /* ph_hub.all */
+  ph_list blockers;               /* see placement/blockers.h */
   ph_ring_pool own_rings, *rings; /* of its hubs; rings: where they are looked for */
   uint64_t last_hub;              /* when the last one started, wall ms; no two are the same */
   uint64_t release;               /* what its hubs announce: PH_RELEASE, unless a test lowers it */

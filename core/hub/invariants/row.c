@@ -15,6 +15,7 @@ static void check_starts(const ph_hub *h, const ph_row *r) {
   }
   bool is_undecided = r->live && (!r->facts || r->live->next);
   CHECK(r, !is_undecided || !ph_list_empty(&r->undecided));
+  CHECK(r, !r->awaits || (r->live && !r->facts && ph__absent_awaited(h, r)));
 }
 
 static void check_facts(const ph_row *r) {

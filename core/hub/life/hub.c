@@ -135,7 +135,7 @@ static void turn(ph_timer *t) {
   ph__greet_clusters(h);
   ph__greet_releases(h);
   next = earlier(next, earlier(ph__relays_run(h), ph__whole_look(h)));
-  next = earlier(next, ph__probes_run(h));
+  next = earlier(next, earlier(ph__probes_run(h), ph__absent_run(h)));
   next = earlier(next, ph__storage_run(h));
   ph__acks_ask(h);
   ph__unused_nodes_forget(h->node);

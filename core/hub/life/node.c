@@ -67,6 +67,7 @@ int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,
   n->large_bytes = 4 << 20;
   n->hub_host = *hub_host;
   ph_list_init(&n->hubs);
+  ph_list_init(&n->blockers);
   ph_ring_pool_init(&n->own_rings, env);
   n->rings = &n->own_rings;
   int err = ph_sys_init(&n->sys, env, sys_host, port);
@@ -84,6 +85,7 @@ int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,
 
 void ph_node_deinit(ph_node *n) {
   for (ph_hub *h; (h = PH_FIRST(ph_hub, &n->hubs, all));) ph_hub_free(h);
+  ph__blockers_end(n);
   ph_topics_deinit(&n->topics);
   ph_sys_deinit(&n->sys);
   ph_free(n->env, n->joins);
@@ -287,6 +289,9 @@ void ph_node_event(ph_node *n, uint32_t type, uint64_t a, uint64_t b, const uint
     break;
   case PH_EV_NODE_DOWN:
     down(n, a, b != 0, p, len);
+    break;
+  case PH_EV_BLOCKED:
+    ph__blocker_add(n, (ph_blocker){a, b}, (ph_key){p, len});
     break;
   case PH_EV_LINK_RESET:
     reset(n, a, b, (const char *)p, len);

@@ -208,11 +208,18 @@ static bool awaits_labels(ph_hub *h, const ph_fact *f) {
   return !ph__qualifies(f->owner, f->row->live->spec) && !ph__home_of(h, f->row);
 }
 
+const char *ph_row_awaited_node(const ph_hub *h, const ph_row *r) {
+  const ph_absentee *lost = ph__absent_awaited(h, r);
+  return lost ? lost->name : ph__blocked_node(h, r);
+}
+
 const char *ph_row_waiting(ph_hub *h, const ph_row *r) {
   const char *why = ph__partitioned(&h->self) ? "partitioned"
                     : ph__restores(h)         ? "state"
                                               : "moving";
   bool has_failed = false;
+  if (r->awaits) return "node_down";
+  if (!r->facts && !ph__partitioned(&h->self) && ph__blocked_node(h, r)) return "blocked";
   if (has_no_home(h, r)) return homeless_reason(h, r);
   for (const ph_fact *f = r->facts; f; f = f->next) {
     if (runs(f)) return NULL;

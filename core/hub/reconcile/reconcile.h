@@ -14,8 +14,10 @@ typedef struct ph_reconcile {
   size_t undecided; /* so many rows at the front of registry.undecided remain to be marked dirty */
 } ph_reconcile;
 
-bool ph__place_slice(ph_hub *h);     /* does a bounded part of the work; true: more remains */
-void ph__place_agreed(ph_hub *h);    /* the view is agreed: checks all children */
+bool ph__place_slice(ph_hub *h);  /* does a bounded part of the work; true: more remains */
+void ph__place_agreed(ph_hub *h); /* the view is agreed: checks all children */
+/* The member is gone. If it has a grace, its running children lose their facts and wait for it. */
+void ph__await_children(ph_hub *h, ph_member *m);
 void ph__place_undecided(ph_hub *h); /* checks children that run nowhere, or have two starts */
 
 #endif

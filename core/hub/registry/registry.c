@@ -276,6 +276,7 @@ static void intent_unlink(ph_hub *h, ph_row *r, ph_intent *in) {
 void ph__intent_drop(ph_hub *h, ph_row *r, ph_intent *in) {
   intent_unlink(h, r, in);
   intent_free(h, r, in);
+  r->awaits = 0;
   ph__row_decided(h, r);
   ph__row_dirty(h, r);
 }
@@ -460,6 +461,7 @@ int ph__fact_set(ph_hub *h, ph_row *r, ph_member *owner, ph_number num, uint8_t 
     if (!f) return PH_ENOMEM;
     f->row = r;
     f->owner = owner;
+    r->awaits = 0;
     ph_list_push(&owner->facts, &f->in_owner);
     ph_fact **at = &r->facts;
     while (*at && strcmp((*at)->owner->node->name, owner->node->name) < 0) at = &(*at)->next;

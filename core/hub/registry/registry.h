@@ -244,6 +244,7 @@ struct ph_row {
   uint8_t permits;       /* how many of hub->permits.all are about it */
   uint8_t worked_on : 6; /* see PH_DEPARTED_NAMES; 0: no name */
   uint8_t testimony : 2; /* ph_testimony */
+  uint8_t awaits;        /* ph_absentee.mark of its lost node; 0 unless it is live without facts */
   ph_list undecided;     /* in hub->registry.undecided */
   ph_row *next_dirty;    /* while it is dirty: something is to be looked at */
   ph_row **dirty_link;   /* what points to it in that queue */

@@ -36,6 +36,7 @@ static bool awaits_merge(ph_hub *h, const ph_row *r) {
 static int check(ph_hub *h, const ph_row *r, const ph_spec *spec) {
   if (ph__partitioned(&h->self)) return PH_EPARTITIONED;
   if (!r || h->life.stage != PH_WORKS || !h->view.agreed) return PH_EAGAIN;
+  if (r->awaits) return PH_EAGAIN; /* its instance may return, and would miss the restart */
   /* Only a running instance merges, and it may need another spec to run. */
   bool may_correct = spec && !(r->child && r->child->state == PH_CH_RUNNING);
   if (!may_correct && awaits_merge(h, r)) return PH_EAGAIN;

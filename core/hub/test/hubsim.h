@@ -193,6 +193,7 @@ void hs_cut_way(hs *s, int from, int to, bool cut);
 void hs_pause(hs *s, int i, bool paused);
 void hs_leave(hs *s, int i);             /* ph_hub_stop; n[i].stopped when done */
 void hs_away(hs *s, int i, uint64_t ms); /* its upper machine does not run, as in a long call */
+void hs_block(hs *s, int i, int id, uint64_t ms); /* the same in a callback of that child */
 /* Its hub was stopped: leaves the cluster; false: hs_depart again later. Then it is down. */
 bool hs_depart(hs *s, int i);
 int hs_node_at(hs *s, const char *name, uint64_t incarnation); /* -1: none was made */

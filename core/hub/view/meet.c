@@ -91,6 +91,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   ph__await_ranges(m);
   ph__exchange_end(h, m);
   ph__note_departure(h, m);
+  if (!m->leaving) ph__await_children(h, m); /* also if it was lost again while it returned */
   ph__facts_drop_all(h, m);
   ph__able_forget(h, m);
   ph__permits_gone(h, m);

@@ -153,6 +153,7 @@ int ph__let_in(ph_hub *h, ph_member *m) {
   if (err) return err;
   m->phase = PH_INCLUDED;
   ph__absent_note_join(h, m);
+  ph__blockers_forget(h, (ph_key){m->node->name, m->node->name_len});
   ph__dropouts_met(h, m);
   ph__newcomers_met(h, m);
   ph__children_retry_kept(h);

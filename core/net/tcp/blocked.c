@@ -9,7 +9,6 @@
  * copy no other thread runs, and what happens there has no effect here, not even a crash. */
 #include <errno.h>
 #include <signal.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -60,7 +59,7 @@ static pid_t copy_process(void) {
 }
 
 /* What `find` has written into `shared` in a copy: 0, or an errno. */
-static int ask_copy(const ph__blocked *b, char *shared) {
+static int ask_copy(const ph__blocked *b, ph_block *shared) {
   int status, rc;
   pid_t pid = copy_process();
   if (pid < 0) return errno;
@@ -78,11 +77,12 @@ static int ask_copy(const ph__blocked *b, char *shared) {
 }
 
 static int find(ph__blocked *b) {
-  char *shared = mmap(NULL, PH_BLOCKER, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  ph_block *shared =
+      mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (shared == MAP_FAILED) return errno;
   int err = ask_copy(b, shared);
-  if (!err) memcpy(b->by, shared, PH_BLOCKER);
-  munmap(shared, PH_BLOCKER);
+  if (!err) b->by = *shared;
+  munmap(shared, sizeof *shared);
   return err;
 }
 
@@ -93,26 +93,30 @@ static void say(const ph_loop *l, const char *was, uint64_t ns) {
   const ph__blocked *b = &l->blocked;
   unsigned long long tenths = (ns + PH_MS(100) - 1) / PH_MS(100);
   ph_logf(l->env, PH_LOG_WARN, "the node %s blocked for %llu.%llu s by %s", was, tenths / 10,
-          tenths % 10, b->by[0] ? b->by : "Lua code that could not be found");
+          tenths % 10, b->by.text[0] ? b->by.text : "Lua code that could not be found");
+}
+
+static uint64_t last_step(const ph_loop *l) {
+  return l->hooks.stepped ? l->hooks.stepped(l->hooks.ctx) : 0;
 }
 
 /* The block may have begun at any time since the last look, but not before the interpreter's last
  * step. */
 static void begin(ph_loop *l, uint64_t last, uint64_t now) {
   ph__blocked *b = &l->blocked;
-  uint64_t step = l->hooks.stepped ? l->hooks.stepped(l->hooks.ctx) : 0;
+  uint64_t step = last_step(l);
   b->since = last > step ? last : step;
   if (b->since > now) b->since = now;
   b->next = PH_MS(FIND_MS);
   b->blocks = false;
-  b->by[0] = '\0';
+  b->by.text[0] = '\0';
 }
 
 /* Where no copy can be made, a slice is surely Lua's. Otherwise the program may wait for work. */
 static void look(ph_loop *l, uint64_t lasts) {
   ph__blocked *b = &l->blocked;
-  int err = b->by[0] ? 0 : find(b);
-  b->blocks = err ? b->slice & 1 : b->by[0] != '\0';
+  int err = b->by.text[0] ? 0 : find(b);
+  b->blocks = err ? b->slice & 1 : b->by.text[0] != '\0';
   b->next = b->blocks ? PH_MS(TELL_MS) : 2 * lasts;
   if (!b->blocks || lasts < PH_MS(TELL_MS)) return;
   say(l, "has been", lasts);
@@ -144,8 +148,14 @@ void ph__blocked_look(ph_loop *l, uint64_t now) {
   if (seq & 1 && now - b->since >= b->next) look(l, now - b->since);
 }
 
-void ph_loop_tell_blocked(ph_loop *l, void (*find_blocker)(void *ctx, char out[PH_BLOCKER]),
-                          void *ctx) {
+/* Code that has begun later than that is not the cause of the whole stall. */
+ph_blocker ph_loop_blocker(const ph_loop *l) {
+  const ph__blocked *b = &l->blocked;
+  bool is_cause = b->by.text[0] && b->since < last_step(l) + PH_MS(FIND_MS);
+  return is_cause ? b->by.blocker : (ph_blocker){0};
+}
+
+void ph_loop_tell_blocked(ph_loop *l, void (*find_blocker)(void *ctx, ph_block *out), void *ctx) {
   l->blocked.find = find_blocker;
   l->blocked.ctx = ctx;
 }

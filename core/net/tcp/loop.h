@@ -11,6 +11,7 @@
 
 #include <stdatomic.h>
 
+#include "base/blocker.h"
 #include "base/stdio.h"
 #include "net/transport.h"
 
@@ -143,10 +144,16 @@ typedef struct ph_local_node {
 size_t ph_nodes_here(ph_local_node *nodes, size_t most);
 
 /* The log tells of Lua code that blocks the node (blocked.c). `find` says whose code that is and
- * where, as "process ... at file.lua:12", or leaves `out` empty: nothing is blocked. It runs in a
- * copy of the OS process, which may stand anywhere: so it may read all, and must not need memory or
- * a lock. Before the standby starts. */
+ * where, as "process ... at file.lua:12", or leaves the text empty: nothing is blocked. It runs in
+ * a copy of the OS process, which may stand anywhere: so it may read all, and must not need memory
+ * or a lock. Before the standby starts. */
 enum { PH_BLOCKER = 950 };
-void ph_loop_tell_blocked(ph_loop *l, void (*find)(void *ctx, char out[PH_BLOCKER]), void *ctx);
+typedef struct ph_block { /* all 0 before `find` */
+  char text[PH_BLOCKER];
+  ph_blocker blocker;
+} ph_block;
+void ph_loop_tell_blocked(ph_loop *l, void (*find)(void *ctx, ph_block *out), void *ctx);
+/* The child that has blocked the interpreter since its last step, or none. On the standby only. */
+ph_blocker ph_loop_blocker(const ph_loop *l);
 
 #endif

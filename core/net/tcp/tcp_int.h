@@ -53,7 +53,7 @@ struct ph__preempt {
 };
 
 typedef struct ph__blocked {
-  void (*find)(void *ctx, char out[PH_BLOCKER]); /* NULL: nothing is logged */
+  void (*find)(void *ctx, ph_block *out); /* NULL: nothing is logged */
   void *ctx;
 
   /* the standby's */
@@ -63,7 +63,7 @@ typedef struct ph__blocked {
   uint64_t next;       /* after how long it is looked into next, ns */
   bool rests;          /* the interpreter was in the loop of another program */
   bool blocks;         /* its end is logged */
-  char by[PH_BLOCKER]; /* what `find` has said */
+  ph_block by;         /* what `find` has said */
 } ph__blocked;
 
 enum { PH__SIGNALS = 3 };

@@ -20,10 +20,11 @@ static ph_loop *loop;
 static uint64_t now;
 
 /* In the copy: what it changes stays there. */
-static void find(void *ctx, char out[PH_BLOCKER]) {
+static void find(void *ctx, ph_block *out) {
   char *what = ctx;
   if (strcmp(what, "crash") == 0) raise(SIGKILL);
-  memcpy(out, what, strlen(what) + 1);
+  memcpy(out->text, what, strlen(what) + 1);
+  out->blocker = (ph_blocker){.hub = 1, .child = 2};
   memcpy(what, "changed", sizeof "changed");
 }
 
@@ -58,6 +59,27 @@ static void a_block_is_told_when_it_is_over(void **) {
   look_for(900);
   assert_int_equal(t.logs[PH_LOG_WARN], 1);
   assert_string_equal(what, "x at a.lua:1");
+  end();
+}
+
+static uint64_t stepped_at;
+
+static uint64_t stepped(void *) {
+  return stepped_at;
+}
+
+static void a_child_is_the_blocker_only_if_it_has_blocked_since_the_last_step(void **) {
+  char what[16] = "x";
+  begin(what);
+  loop->hooks.stepped = stepped;
+  stepped_at = now;
+  look_for(900);
+  assert_int_equal(ph_loop_blocker(loop).child, 0);
+  look_for(2000);
+  assert_int_equal(ph_loop_blocker(loop).child, 2);
+  atomic_fetch_add(&loop->seq, 2); /* other code blocks now, without a step in between */
+  look_for(5000);
+  assert_int_equal(ph_loop_blocker(loop).child, 0);
   end();
 }
 
@@ -171,6 +193,7 @@ static void the_copy_leaves_the_position_of_open_files_alone(void **) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_block_is_told_when_it_is_over),
+      cmocka_unit_test(a_child_is_the_blocker_only_if_it_has_blocked_since_the_last_step),
       cmocka_unit_test(one_that_lasts_is_told_in_growing_pauses),
       cmocka_unit_test(where_nothing_is_blocked_nothing_is_told),
       cmocka_unit_test(time_in_which_the_os_process_was_stopped_does_not_count),

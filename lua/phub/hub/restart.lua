@@ -55,6 +55,16 @@ ask.handle("failure_here", function(_, hub_id, id)
   end
 end)
 
+ask.handle("unblock_here", function(_, hub_id, id) core.child_unblock(hub_id, id) end)
+
+--- Lets a child start that has blocked its node. Each node has a mark of its own, and this one may have none.
+---@param hub_id string
+---@param id string
+---@param deadline number
+local function unblock(hub_id, id, deadline)
+  ask.all({ "unblock_here", hub_id, id }, math.max(math.min(deadline - core.now(), REASON_MS), 0))
+end
+
 --- The error of a restart whose time is over, although an instance runs.
 ---@param hub_id string
 ---@param id string
@@ -206,6 +216,10 @@ local function restart_all(hub_id, id, spec, deadline)
     if not node then break end
     local begun, err = ask_to_restart(node, hub_id, id, spec, deadline)
     if err and leavers[node] then err = nil end
+    if begun and lacks_replicas then
+      err = pause(hub_id, id, deadline) -- a new spec reaches the other nodes first
+      unblock(hub_id, id, deadline)
+    end
     repeat
       err = err or pause(hub_id, id, deadline)
       if err then return nil, err end

@@ -312,6 +312,17 @@ local OF_HUBS = {
       report_nodes(report, "has lost %s", sorted_keys(absent))
     end,
   },
+  {
+    name = "blocking_children", severity = "critical", allows_stop = true,
+    advice = "The log of the blocked node has the line. Restart that node with a fix, or stop the child. " ..
+      "`phub restart ID` tries it on another node, which it may block too.",
+    find = function(facts, report)
+      for _, id in ipairs(sorted_keys(core.hub_blockers(facts.hub))) do
+        local node = core.child_awaited_node(facts.hub, id)
+        if node then report { text = ("does not start %s, which has blocked %s"):format(id, node), child = id } end
+      end
+    end,
+  },
   rejections.failing_children,
   rejections.failing_moves,
   troubles.stuck_callback,

@@ -16,7 +16,7 @@ local prometheus = {}
 
 ---@alias phub.prometheus.add fun(value: number|boolean, labels?: string, suffix?: string)
 
-local REASONS = { "backoff", "labels", "moving", "node_down", "partitioned", "state" }
+local REASONS = { "backoff", "blocked", "labels", "moving", "node_down", "partitioned", "state" }
 
 -- Name, key in phub.hub_stats, and help.
 local HUB_GAUGES = {

@@ -42,7 +42,7 @@ local NO_DATABASE = "the database does not answer"
 ---@field hub string
 ---@field id string
 ---@field nodes phub.why.holder[]
----@field waiting? "backoff"|"labels"|"moving"|"node_down"|"partitioned"|"state"|"asleep"|"unknown"  nil: it runs
+---@field waiting? "backoff"|"blocked"|"labels"|"moving"|"node_down"|"partitioned"|"state"|"asleep"|"unknown"  nil: it runs
 ---@field wakes? integer  as that of a holder, for a child that sleeps in the database
 ---@field founding? { needed: integer, present: integer }  members, while there are too few to found the cluster
 ---@field database? string  why the child's rows cannot be written or read, usually the server's message
@@ -51,6 +51,7 @@ local NO_DATABASE = "the database does not answer"
 ---@field rejections? string[]  how it has failed on nodes, while others can run it
 ---@field caches? string[]  the nodes with filled caches
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
+---@field awaited_node? string  the node that the child has blocked, or during whose grace period it waits
 ---@field blockage? string  for which nodes the child waits, and what to do
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
 
@@ -119,6 +120,7 @@ local function known(hub, id)
   local lacks, told = core.child_lacks(hub, id), holders(hub, id)
   local answer = { hub = hub, id = id, nodes = confirmed(hub, id, told), waiting = waiting }
   answer.blockage = core.child_blockage(hub, id)
+  answer.awaited_node = core.child_awaited_node(hub, id)
   answer.reason = lacks and ("%s: %s.%s"):format(lacks, spec.start[1], spec.start[2])
   if waiting == "labels" then
     answer.nodes, answer.reason = {}, core.missing_labels(hub, id)
@@ -224,6 +226,11 @@ local NOWHERE = {
   unknown = "is not known to this node, which cannot tell whether it should run",
 }
 
+local FOR_A_NODE = {
+  blocked = "has blocked %s, and is not started until that node is back or forgotten, or until `phub restart`",
+  node_down = "waits for the lost node %s, until that is back or forgotten, or nodedown_grace_period is over",
+}
+
 local function with_reason(text, reason) return reason and ("%s: %s"):format(text, reason) or text end
 
 ---@param sleeper phub.why.holder|phub.why.answer
@@ -276,6 +283,9 @@ local function child_text(answer)
   end
   if answer.reason == NO_DATABASE and not parts[1] then return "waits, as " .. NO_DATABASE end
   if answer.reason == NO_DATABASE then parts[#parts + 1] = NO_DATABASE end
+  if answer.awaited_node and FOR_A_NODE[answer.waiting] then
+    parts[#parts + 1] = FOR_A_NODE[answer.waiting]:format(answer.awaited_node)
+  end
   if not parts[1] or answer.waiting == "partitioned" and answer.reason ~= NO_DATABASE then
     parts[#parts + 1] = with_reason(NOWHERE[answer.waiting] or "waits: " .. answer.waiting, answer.reason)
   end

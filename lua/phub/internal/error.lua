@@ -10,7 +10,7 @@ core.own(debug.getinfo(1, "S").source:match "^(.*/)internal/error%.lua$")
 ---@field message string
 ---@field key? string  the option that is wrong
 ---@field index? integer  the position of the entry that is wrong
----@field waiting? "backoff"|"labels"|"moving"|"node_down"|"partitioned"|"state"|"asleep"  why a child does not run (code "timeout")
+---@field waiting? "backoff"|"blocked"|"labels"|"moving"|"node_down"|"partitioned"|"state"|"asleep"  why a child does not run (code "timeout")
 ---@field reason? any  why a process ended (code "exit"), or a child last failed (waiting = "backoff", "state")
 ---@field id? string  `ruined`: the child whose copies are all damaged
 ---@field details? any  of a refusal (code "refused"), which also has a `reason`

@@ -55,6 +55,7 @@ static void read_config(lua_State *L, int idx, ph_hub_config *c) {
   c->needs_storage = lua_toboolean(L, -1);
   lua_pop(L, 5);
   c->shutdown_timeout = field_ms(L, idx, "dsup_shutdown_timeout");
+  c->grace = field_ms(L, idx, "nodedown_grace_period");
   c->max_concurrent_starts = field_count(L, idx, "max_concurrent_starts");
   c->founding_timeout = field_ms(L, idx, "founding_timeout");
   c->founding_size = field_count(L, idx, "founding_size");

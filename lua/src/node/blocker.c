@@ -1,4 +1,4 @@
-/* Which Lua code blocks the node, for the log.
+/* Which Lua code blocks the node, for the log and for the other nodes.
  *
  * This runs in a copy of the OS process (net/tcp/blocked.c), where the interpreter stands wherever
  * it stood: so it reads stacks and records, and allocates nothing. */
@@ -55,7 +55,14 @@ static void show_task(lph_ctx *ctx, const lines *at, char *out) {
   snprintf(out, PH_BLOCKER, "%s%s%s", who, at->count ? " at " : "", at->text);
 }
 
-void lph_find_blocker(void *p, char out[PH_BLOCKER]) {
+/* The child whose callback, start function or helper process runs; NULL: there is none. */
+static const ph_child *running_child(lph_ctx *ctx) {
+  const ph_child *own = lph_child_self(ctx);
+  const ph_proc *ancestor = own ? NULL : lph_supervised_ancestor(ctx, ctx->cur->self);
+  return ancestor ? ph_child_of(ancestor) : own;
+}
+
+void lph_find_blocker(void *p, ph_block *out) {
   lph_ctx *ctx = p;
   const lph_level *v = ctx->level;
   lines at = {.text = ""};
@@ -65,11 +72,13 @@ void lph_find_blocker(void *p, char out[PH_BLOCKER]) {
      * of its own has nothing to do for phub. */
     if (!ctx->driving) add_lines(&at, ctx->main);
     if (at.count && ph_rt_wanted(ctx->rt))
-      snprintf(out, PH_BLOCKER, "the main chunk at %s", at.text);
+      snprintf(out->text, PH_BLOCKER, "the main chunk at %s", at.text);
     return;
   }
   if (!ph_rt_started(ctx->rt) && !ph_rt_wanted(ctx->rt)) return;
   if (v->base && !is_in_c(v->L) && lph_may_stop(ctx, v)) return; /* it is about to give way */
   for (; v; v = v == v->base ? NULL : v->up) add_lines(&at, v->L);
-  show_task(ctx, &at, out);
+  show_task(ctx, &at, out->text);
+  const ph_child *child = running_child(ctx);
+  if (child) out->blocker = ph_child_as_blocker(child);
 }

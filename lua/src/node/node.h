@@ -29,6 +29,6 @@ void lph_open_series(lph_ctx *ctx, lua_State *L);
 void lph_log_ready(lph_ctx *ctx); /* there may be lines to read */
 
 /* blocker.c: for ph_loop_tell_blocked */
-void lph_find_blocker(void *ctx, char out[PH_BLOCKER]);
+void lph_find_blocker(void *ctx, ph_block *out);
 
 #endif

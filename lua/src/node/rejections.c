@@ -136,6 +136,18 @@ static int hub_absent_members(lua_State *L) {
   return lph_resting(lph_get(L), L, push_absent);
 }
 
+static int push_blockers(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_newtable(L);
+  if (hub) ph_hub_each_blocker(hub->h, set_name, L);
+  return 1;
+}
+
+/* hub_blockers(hub) -> the set of the ids of children that have blocked their nodes */
+static int hub_blockers(lua_State *L) {
+  return lph_resting(lph_get(L), L, push_blockers);
+}
+
 static int push_starts(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   lua_newtable(L);
@@ -148,8 +160,12 @@ static int hub_slow_starts(lua_State *L) {
   return lph_resting(lph_get(L), L, push_starts);
 }
 
-const luaL_Reg lph_rejection_functions[] = {
-    {"hub_rejections", hub_rejections},     {"child_rejection", child_rejection},
-    {"child_last_fault", child_last_fault}, {"hub_has_raised_versions", hub_has_raised_versions},
-    {"hub_unloadable", hub_unloadable},     {"hub_absent_members", hub_absent_members},
-    {"hub_slow_starts", hub_slow_starts},   {NULL, NULL}};
+const luaL_Reg lph_rejection_functions[] = {{"hub_rejections", hub_rejections},
+                                            {"child_rejection", child_rejection},
+                                            {"child_last_fault", child_last_fault},
+                                            {"hub_has_raised_versions", hub_has_raised_versions},
+                                            {"hub_unloadable", hub_unloadable},
+                                            {"hub_absent_members", hub_absent_members},
+                                            {"hub_slow_starts", hub_slow_starts},
+                                            {"hub_blockers", hub_blockers},
+                                            {NULL, NULL}};

@@ -12,13 +12,18 @@ void lph_place(lua_State *L, int idx, char out[LPH_PLACE]) {
   snprintf(out, LPH_PLACE, ar.linedefined > 0 ? "%s:%d" : "%s", ar.short_src, ar.linedefined);
 }
 
-void lph_process_text(lph_ctx *ctx, ph_pid pid, char out[LPH_PROCESS_TEXT]) {
+const ph_proc *lph_supervised_ancestor(lph_ctx *ctx, ph_pid pid) {
   enum { ANCESTORS = 8 };
-  char own[PH_PROC_TEXT], other[PH_PROC_TEXT];
   const ph_proc *p = ph_proc_find(ctx->sys, pid);
   for (int i = 0; p && !p->parent && lph_is_lua(p) && i < ANCESTORS; i++)
     p = ph_proc_find(ctx->sys, ((const lph_proc *)p->data)->parent);
-  bool by_child = p && p->parent && p->pid != pid;
+  return p && p->parent ? p : NULL;
+}
+
+void lph_process_text(lph_ctx *ctx, ph_pid pid, char out[LPH_PROCESS_TEXT]) {
+  char own[PH_PROC_TEXT], other[PH_PROC_TEXT];
+  const ph_proc *p = lph_supervised_ancestor(ctx, pid);
+  bool by_child = p && p->pid != pid;
   ph_proc_show(ctx->sys, pid, own);
   if (by_child)
     snprintf(out, LPH_PROCESS_TEXT, "process %s, started by %s,", own,

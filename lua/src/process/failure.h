@@ -17,6 +17,8 @@ ph_bytes *lph_error_reason(lph_ctx *ctx, lua_State *L, ph_pid pid, bool received
 ph_bytes *lph_error_pack(lph_ctx *ctx, lua_State *L, int idx, int *err);
 /* A reason as one line for the log: of an error its message and traceback. */
 void lph_reason_text(lua_State *L, int idx, char *out, size_t size);
+/* The child that this process is, or that has started it; NULL: there is none. */
+const ph_proc *lph_supervised_ancestor(lph_ctx *ctx, ph_pid pid);
 /* "process <one@host.12> (child a of hub h)"; one that a child has started is named with that */
 enum { LPH_PROCESS_TEXT = 2 * PH_PROC_TEXT };
 void lph_process_text(lph_ctx *ctx, ph_pid pid, char out[LPH_PROCESS_TEXT]);

@@ -10,7 +10,7 @@ enum { LEAVE_HOPS = 20 };  /* messages in a row that a leave needs, also if no n
 static bool some_wait(const ph_hub *h) {
   const ph_list *all = &h->registry.undecided;
   PH_EACH(const ph_row, r, all, undecided)
-    if (r->live && !r->facts) return true;
+    if (r->live && !r->facts && !r->awaits) return true;
   return !ph_list_empty(&h->children.queue);
 }
 

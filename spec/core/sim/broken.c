@@ -39,6 +39,7 @@
 #define EARLY    "core/hub/durable/test/test_early"
 #define WIRE     "core/hub/registry/test/test_wire"
 #define TOPICS   "core/topic/test/test_move"
+#define BLOCKERS "core/hub/placement/test/test_blockers"
 #define BALANCER "core/hub/strategies/test/test_balancer"
 
 /* clang-format off */
@@ -49,6 +50,8 @@
 /* A breakage that is not listed is sought in the histories of the default profile. */
 const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_SECOND_HOLDER] = HISTORIES(SIM_CRASHES, 50),
+    [PH_BREAK_GRACE] = HISTORIES(SIM_GRACE | SIM_CUTS, 25),
+    [PH_BREAK_BLOCKER] = TEST(BLOCKERS, it_waits_until_its_node_resumes_and_the_others_fail_over),
     [PH_BREAK_SNAPSHOT] = HISTORIES(SIM_CUTS | SIM_BREAKS, 50),
     [PH_BREAK_WITHDRAWAL] = HISTORIES(SIM_CUTS, 50),
     [PH_BREAK_RELAY] = HISTORIES(SIM_CUTS, 50),

@@ -260,7 +260,7 @@ static const kind kinds[] = {
     {SIM_SEEDS, 2, new_seed},     {SIM_LACKS, 1, sim_file_comes},
     {SIM_REFUSED, 2, refused},    {SIM_SHORT_CUTS, 2, sim_short_cut},
     {SIM_OBSERVERS, 4, observer}, {SIM_DRAINS, 4, sim_drain},
-    {SIM_DRAINS, 8, sim_migrate},
+    {SIM_DRAINS, 8, sim_migrate}, {SIM_GRACE, 1, sim_child_blocks},
 };
 
 void sim_draw_fault(sim *s) {

@@ -55,6 +55,7 @@ static void begin(sim *s) {
   if (s->weather & SIM_OPTIONS) w->mixes = s->seed | 1;
   s->far_us = s->weather & SIM_DELAYS ? distances[sim_below(s, 4)] : distances[0];
   draw_times(s);
+  if (s->weather & SIM_GRACE) sim_grace_enable(s);
   for (int i = 0; i < s->nodes; i++) {
     draw_release(s);
     hs_add_alone(w);

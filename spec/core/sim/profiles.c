@@ -20,6 +20,13 @@ static unsigned draw_swarm(uint64_t seed) {
   return sim_draw_weather(seed) | ((unsigned)ph_hash64(~seed) & features);
 }
 
+/* As draw_swarm, but mostly without what voids a grace period, or moves children during it. */
+static unsigned draw_grace(uint64_t seed) {
+  unsigned features = draw_swarm(seed);
+  unsigned rare = SIM_DURABLE | SIM_QUORUM | SIM_DRAINS | SIM_OPTIONS;
+  return seed % 3 ? features & ~rare : features;
+}
+
 #define FENCED "an instance is fenced by another owner"
 
 const sim_profile sim_profiles[] = {
@@ -50,6 +57,9 @@ const sim_profile sim_profiles[] = {
      .faults = 50, .share = 250,
      .reaches = {SIM_LOSS_CHECKED, "a sleeper wakes", "a node is drained",
                  "a hub without children comes"}},
+    {"grace", "a grace period for lost nodes, and children that block their nodes", SIM_GRACE,
+     .draw = draw_grace, .faults = 50, .share = 40,
+     .reaches = {SIM_CUT_IN_GRACE, SIM_BLOCKER_WAITS, "a grace period ends"}},
     {"storage", "storages, and outages of the whole cluster", SIM_DISKS, .faults = 100, .share = 40,
      .reaches = {"a child begins elsewhere"}},
     {"storage-partitions", "the same with partitions", SIM_DISKS | SIM_CUTS, .faults = 100,

@@ -62,6 +62,7 @@ enum {
   SIM_SLEEP = 1 << 28,    /* durable children sleep: sleep.c */
   SIM_DISKS = 1 << 29,    /* another kind of history: outages.c. It heeds SIM_CUTS alone */
   SIM_DATABASE = 1 << 30, /* a database in place of the storages */
+  SIM_GRACE = 1u << 31,   /* children wait for lost and blocked nodes: grace.c */
   /* another kind of history: operator.c */
   SIM_OPERATOR = SIM_LINEARIZABLE | SIM_DISKS,
   /* the histories of linearizable.c without a quorum strategy */
@@ -289,6 +290,8 @@ void sim_fail(sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3),
 #define SIM_ENDS_CUT_SHORT    "a child that has begun to end is killed"
 #define SIM_EXITS_HANDED_OVER "an instance exits after it has handed over its state"
 #define SIM_OBEYS             "an instance obeys the hub's signal with a normal exit"
+#define SIM_CUT_IN_GRACE      "a cut within the grace period starts no child"
+#define SIM_BLOCKER_WAITS     "a child that blocks its node starts on no other"
 void sim_rares(sim_totals *t);            /* names all that are known */
 void sim_count(sim *s, const char *what); /* something rare has happened */
 void sim_rare_crash(sim *s, int i);       /* what a crash of that node now interrupts */
@@ -367,6 +370,13 @@ void sim_endings_step(sim *s);
 
 /* ---- beside.c */
 void sim_beside(sim *s); /* at rest: one node stands still, and the others go on */
+
+/* ---- grace.c: SIM_GRACE */
+void sim_grace_enable(sim *s);
+uint64_t sim_grace_ms(const sim *s); /* for which children may wait for a node that stays away */
+void sim_child_blocks(sim *s);       /* some node, beyond its stall_timeout */
+void sim_restart_blockers(sim *s);   /* as an operator does, if their nodes stay away */
+void sim_grace(sim *s);              /* at rest: a node is cut off, crashes or is blocked */
 
 /* ---- strategies.c */
 enum { SIM_COMBINATIONS = 112 }; /* of strategies */

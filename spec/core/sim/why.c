@@ -154,6 +154,12 @@ static const char *homeless_wrong(sim *s, int asked, const ph_row *r, int id, bo
   if (others != h->members.others) return NULL; /* the view is about to change */
   const char *waiting = ph_row_waiting(h, r);
   if (is(waiting, "moving")) return rests ? "moves, and is at rest" : NULL;
+  const char *awaited = ph_row_awaited_node(h, r);
+  if (awaited) {
+    const ph_member *m = ph__member_named(h, awaited, strlen(awaited));
+    if (rests || (m && m->phase == PH_INCLUDED)) return "waits for a node in vain";
+    return is(waiting, r->awaits ? "node_down" : "blocked") ? NULL : "waits for no node";
+  }
   sim_count(s, SIM_HOMELESS);
   int lacks = ph_row_lacks(h, r);
   if (!places)

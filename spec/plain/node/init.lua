@@ -211,6 +211,17 @@ function node.inspect(hub)
   return not problem and texts or nil, problem
 end
 
+--- The nodes of the model's plain children. Other children may have saved, and then wait for no node.
+---@return table<string, string>  by id
+function node.find_awaited(hub_id)
+  local places = {}
+  for _, id in ipairs { "m1", "m2" } do
+    local spec, instances = phub.child_lookup(hub_id, id)
+    places[id] = spec and next(instances)
+  end
+  return places
+end
+
 --- Has each remaining job count once more, which shows that it runs, and with which state.
 function node.note_remaining()
   for _, hub in ipairs(program.plan.hubs) do

@@ -10,6 +10,7 @@ const MAX_NAMED = 60; // children of a place. With more, dots stand for them
 const SAMPLE = 8;
 const MAX_DOTS = 200;
 const WAITING = { asleep: 'Asleep', backoff: 'Waiting for a restart', moving: 'Being placed or moved',
+  blocked: 'Has blocked its node',
   node_down: 'Waiting for a node', partitioned: 'Waiting for a quorum', state: 'Waiting for a state' };
 const ABSENCES = { lost: 'The other nodes do not reach it.', stopped: 'It was stopped.', gone: 'It is no member now.' };
 
