@@ -23,8 +23,9 @@ local meter = {}
 ---@field add fun(self: phub.meter.counter, value: number, labels?: phub.meter.labels)  a value of at least 0
 
 ---@class phub.meter.gauge
----@field add fun(self: phub.meter.gauge, value: number, labels?: phub.meter.labels)
+---@field add fun(self: phub.meter.gauge, value: number, labels?: phub.meter.labels)  not in a method
 ---@field set fun(self: phub.meter.gauge, value: number, labels?: phub.meter.labels)
+---@field remove fun(self: phub.meter.gauge, labels?: phub.meter.labels)
 
 ---@class phub.meter.histogram
 ---@field observe fun(self: phub.meter.histogram, value: number, labels?: phub.meter.labels)
@@ -121,7 +122,7 @@ local function declare(kind, name, options)
     kind = kind, name = name, help = options.help or name, labels = copy_of(options.labels or {}),
     buckets = kind == "histogram" and copy_of(options.buckets or BUCKETS) or nil,
     max_series = options.max_series or MAX_SERIES, least = kind == "counter" and 0 or -series.LARGEST,
-    by_key = {}, index = {}, invalid = 0, overflowed = 0,
+    by_key = {}, index = {}, paths = {}, invalid = 0, overflowed = 0,
   }
   local known = by_name[name]
   if known and shape_of(known) ~= shape_of(metric) then
@@ -148,7 +149,7 @@ end
 ---@return phub.meter.gauge
 function meter.gauge(name, options)
   local metric = declare("gauge", name, options)
-  return { add = series.measurer(metric, false), set = series.measurer(metric, true) }
+  return { add = series.measurer(metric, false), set = series.measurer(metric, true), remove = series.remover(metric) }
 end
 
 --- Declares a distribution of values.

@@ -83,6 +83,58 @@ describe("phub.meter", function()
     assert.equal(overflows, problems("tags_total", "max_series"))
   end)
 
+  it("removes a gauge's series, and keeps the others right and memory bounded", function()
+    math.randomseed(seed)
+    local gauge, expected = meter.gauge("rooms", { labels = { "room" }, max_series = 10 }), {}
+    local function memory_after(first, last)
+      for step = first, last do
+        local room = step // 10 + math.random(5)
+        if math.random(4) == 1 then
+          gauge:remove { room = room }
+          expected[room] = nil
+        else
+          gauge:add(1, { room = room })
+          expected[room] = (expected[room] or 0) + 1
+        end
+        gauge:remove { room = step // 10 }
+        expected[step // 10] = nil
+        assert(meter.value("rooms", { room = room }) == (expected[room] or 0))
+      end
+      collectgarbage()
+      return collectgarbage "count"
+    end
+    local before = memory_after(1, 1000)
+    assert.is_true(memory_after(1001, 6000) - before < 30)
+    local shown = {}
+    for _, line in ipairs(scraped "rooms{") do shown[tonumber(line:match "%d+")] = tonumber(line:match "%d+$") end
+    assert.same(expected, shown)
+    gauge:remove { hall = 1 }
+    assert.same({ 1, 0 }, { problems("rooms", "invalid"), problems("rooms", "max_series") })
+  end)
+
+  it("lets others run within the scrape of one metric, which shows each series once", function()
+    local gauge = meter.gauge("seats", { labels = { "seat" }, max_series = 3000 })
+    for i = 1, 3000 do gauge:set(0, { seat = i }) end
+    local turn = 0
+    local changer = phub.process.spawn(function()
+      while true do
+        turn = turn + 1
+        for _, seat in ipairs { 1, 3000 } do
+          gauge:remove { seat = seat }
+          gauge:set(turn, { seat = seat })
+        end
+        for seat = 500, 2500, 500 do gauge:set(turn, { seat = seat }) end
+        phub.process.yield()
+      end
+    end)
+    local values, lines = {}, phub.future.async(scraped, "seats{"):await()
+    phub.process.kill(changer, "kill")
+    for _, line in ipairs(lines) do values[tonumber(line:match "%d+")] = tonumber(line:match "%d+$") end
+    for i = 1, 3000 do gauge:remove { seat = i } end
+    assert.same({ 3000, 3000 }, { #lines, #values })
+    assert.is_true(values[500] < values[2500])
+  end)
+
   it("escapes values, and cuts them between two characters", function()
     local counter = meter.counter("texts_total", { labels = { "a" } })
     counter:add(1, { a = 'x"} 1\nforged\\\255' })

@@ -6,6 +6,8 @@
 
 ---@class phub.attempts
 ---@field current? fun(): phub.attempt?  nil unless a replay would run the calling code again
+---@field owner? fun(): phub.meter.owner?  the child of the current attempt; nil in a task
+---@field state_ended? fun(hub: string, id: string): nil, phub.error?  set by phub.meter; follows the save of that end
 ---@field is_repeating? fun(): boolean  true if the calling code only repeats what it has done before
 ---@field is_check? true  `phub check` runs the program on stored values, which must stay out of the logs of CI
 ---@field trace? fun(): { trace_id: string }?

@@ -4,6 +4,7 @@ local prometheus = require "phub.inspect.prometheus"
 
 local text = {}
 
+local LINES_PER_TURN = 500
 local HELP_ESCAPES = { ["\\"] = "\\\\", ["\n"] = "\\n" }
 
 -- A sum of finite measurements may still be infinite.
@@ -17,14 +18,16 @@ end
 
 ---@param lines string[]
 ---@param metric phub.meter.metric
-local function write_metric(lines, metric)
+---@param give_way fun()
+local function write_metric(lines, metric, give_way)
   local function add(suffix, key, value)
     local labels = key ~= "" and "{" .. key .. "}" or ""
     lines[#lines + 1] = ("%s%s%s %s\n"):format(metric.name, suffix, labels, number(value))
   end
   local help = metric.help:gsub("[\\\n]", HELP_ESCAPES)
   lines[#lines + 1] = ("# HELP %s %s\n# TYPE %s %s\n"):format(metric.name, help, metric.name, metric.kind)
-  for _, series in ipairs(metric) do
+  for _, series in ipairs(table.move(metric, 1, #metric, 1, {})) do -- a copy, since series may be removed meanwhile
+    give_way()
     if metric.buckets then
       local others, count = series.key ~= "" and series.key .. "," or "", 0
       for bucket, bound in ipairs(metric.buckets) do
@@ -40,7 +43,7 @@ local function write_metric(lines, metric)
   end
 end
 
---- Appends the metrics. Other processes run between two of them, since each may have thousands of lines.
+--- Appends the metrics. Other processes run between two series, since a metric may have thousands.
 ---@param lines string[]
 ---@param metrics phub.meter.metric[]
 function text.write(lines, metrics)
@@ -51,10 +54,13 @@ function text.write(lines, metrics)
     add(metric.invalid, ('metric="%s",reason="invalid"'):format(metric.name))
     add(metric.overflowed, ('metric="%s",reason="max_series"'):format(metric.name))
   end
-  for _, metric in ipairs(metrics) do
-    write_metric(lines, metric)
+  local turn_began = #lines
+  local function give_way()
+    if #lines - turn_began < LINES_PER_TURN then return end
     core.yield()
+    turn_began = #lines
   end
+  for _, metric in ipairs(metrics) do write_metric(lines, metric, give_way) end
 end
 
 return text

@@ -20,9 +20,15 @@ function Box:peek() count "peek" return self.n end
 function Box:refuse() count "refuse" return nil, "no" end
 function Box:fail(how) count(how) error "rolled back" end
 function Box:remove(erase) count "remove" actor.delete { erase = erase } end
-function Box:kinds() level:add(9) level:set(2) level:add(1) sizes:observe(4) sizes:observe(40) counter:add(-1) end
+function Box:kinds() level:set(9) level:remove() level:set(3) sizes:observe(4) sizes:observe(40) counter:add(-1) end
 function Box:raise_level() level:add(10) end
-function Box:grow() self.n = self.n + 1 level:add(1) return true end
+function Box:grow() self.n = self.n + 1 level:set(self.n) return true end
+local guests = meter.gauge("guests", { labels = { "box" }, max_series = 2 })
+function Box:host(n, label) self.n = n guests:set(n, { box = label or actor.name() }) end
+function Box:host_last(erase) guests:set(1, { box = actor.name() }) actor.delete { erase = erase } end
+function Box:close(fails) guests:remove { box = actor.name() } assert(not fails) end
+function Box:tally() actor.task "tally" end
+function Box.tasks.tally() guests:set(1, { box = "task" }) guests:add(2, { box = "task" }) end
 function Box:tags(n) for i = 1, n do counter:add(1, { how = i }) end end
 function Box:pay()
   count "before"
@@ -45,7 +51,8 @@ end
 
 local function start(options)
   options = options or {}
-  options.actors, options.nodes = checked.program(APP), options.nodes or 1
+  options.actors, options.nodes = { checked.program(APP), storage = options.storage }, options.nodes or 1
+  options.storage = nil
   return testing.cluster(options)
 end
 
@@ -168,19 +175,21 @@ describe("a method's measurements", function()
     assert.is_true(growth < 100, growth .. " KB")
   end)
 
-  it("keep the order of set and add, the buckets, and the limit on series", function()
+  it("keep the order of set and remove, the buckets, and the limit on series, and cannot add to a gauge", function()
     local cluster <close> = start()
     for i = 1, 20 do call(cluster[1], "a", "fail", "unused" .. i) end
     for _, method in ipairs { "raise_level", "kinds", "kinds", "raise_level" } do call(cluster[1], "a", method) end
     call(cluster[1], "a", "tags", 6)
     call(cluster[1], "a", "tags", 500)
     local text = scrape(cluster[1])
-    for _, line in ipairs { "level 13", 'sizes_bucket{le="10"} 2', "sizes_count 4", "sizes_sum 88",
+    for _, line in ipairs { "level 3", 'phub_meter_problems_total{metric="level",reason="invalid"} 2',
+      'sizes_bucket{le="10"} 2', "sizes_count 4", "sizes_sum 88",
       'runs_total{how="6"} 2', 'runs_total{how="10"} 1', 'runs_total{overflow="true"} 490',
       'phub_meter_problems_total{metric="runs_total",reason="invalid"} 2',
       'phub_meter_problems_total{metric="runs_total",reason="max_series"} 490' } do
       assert.matches("\n" .. line .. "\n", text, 1, true)
     end
+    assert.matches("level is not measured: a method cannot add to a gauge[^\n]*counter", cluster:log())
   end)
 
   it("count once after replays, while steps and other processes count each time", function()
@@ -263,6 +272,80 @@ describe("a method's measurements", function()
       end, { cluster[1].name, cluster[2].name, cluster[3].name })
       assert.same({ 180, 180 }, { sum, total(cluster, "add") })
     end, seed)
+  end)
+end)
+
+describe("a gauge's series that a method has set", function()
+  local function guests(node)
+    local values = {}
+    for label, value in scrape(node):gmatch '\nguests{%a+="(%w+)"} (%d+)' do values[label] = tonumber(value) end
+    return values
+  end
+
+  local function move(name, from, to)
+    from:run(function(node) assert(require "phub".migrate_child("actors", "box:" .. name, node)) end, to.name)
+    call(to, name, "get")
+  end
+
+  for kind, storage in pairs { directories = false, PostgreSQL = "postgresql:///actors" } do
+    it("stays during a sleep, and leaves when the actor runs elsewhere, however briefly: " .. kind, function()
+      local cluster <close> = start { nodes = 2, storage = storage or nil }
+      call(cluster[1], "a", "host", 5)
+      local old, number = owner_of(cluster, "a")
+      local new = cluster[3 - number]
+      cluster:sleep(20000)
+      assert.same({ a = 5 }, guests(old))
+      call(old, "a", "get")
+      assert.same({ a = 5 }, guests(old))
+      move("a", old, new)
+      call(new, "a", "host", 7)
+      assert.same({ a = 7 }, guests(new))
+      move("a", new, old)
+      assert.same({ {}, {} }, { guests(old), guests(new) })
+    end)
+  end
+
+  it("leaves a node that is cut off, although the actor sleeps again before that node is back", function()
+    local cluster <close> = start { nodes = 3 }
+    call(cluster[1], "a", "host", 5)
+    local old, number = owner_of(cluster, "a")
+    cluster:cut({ number }, { number % 3 + 1, (number + 1) % 3 + 1 })
+    cluster:sleep(30000)
+    call(cluster[number % 3 + 1], "a", "host", 7)
+    cluster:sleep(20000)
+    cluster:heal()
+    cluster:sleep(20000)
+    assert.same({}, guests(old))
+  end)
+
+  it("leaves with a deletion or a committed removal, which makes room for others", function()
+    local cluster <close> = start()
+    local node = cluster[1]
+    for _, name in ipairs { "a", "b", "c" } do call(node, name, "host", 5) end
+    call(node, "a", "close", true)
+    assert.same({ a = 5, b = 5, ["true"] = 5 }, guests(node))
+    call(node, "a", "close")
+    call(node, "c", "host", 6)
+    assert.same({ b = 5, c = 6, ["true"] = 5 }, guests(node))
+    call(node, "b", "host_last")
+    call(node, "c", "host_last", true)
+    assert.same({}, guests(node))
+    call(node, "b", "host", 2)
+    assert.same({ b = 2 }, guests(node))
+  end)
+
+  it("belongs to whoever has set it last, and a task's to the node", function()
+    local cluster <close> = start()
+    local node = cluster[1]
+    call(node, "a", "host", 1, "shared")
+    call(node, "b", "host", 2, "shared")
+    call(node, "a", "tally")
+    cluster:sleep(1000)
+    call(node, "a", "remove")
+    assert.same({ shared = 2, task = 3 }, guests(node))
+    node:run(function() require "phub.meter".gauge("guests", { labels = { "box" } }):set(9, { box = "shared" }) end)
+    call(node, "b", "remove")
+    assert.same({ shared = 9, task = 3 }, guests(node))
   end)
 end)
 

@@ -1,5 +1,6 @@
 -- The end of an exactly_once child. Its state ends at once. Its process stays until the outbox is empty and no receipt
 -- is needed, and a message with a spec gives it a new state meanwhile.
+local attempts = require "phub.internal.attempts"
 local cancels = require "phub.app.once.delivery.cancels"
 local core = require "phub.app.core"
 local inbox = require "phub.app.once.delivery.inbox"
@@ -78,6 +79,7 @@ function ending.begin(self, ended)
   if not ending.is_needed(self) then core.once_announce_end(ended.cause) end
   return function()
     self.host.state_ended(self.state)
+    if attempts.state_ended then self:send_held(function() return attempts.state_ended(self.hub, self.id) end) end
     if not terminate then return end
     local ok, err = pcall(terminate, state, ended.reason)
     if not ok then self:log("error", "has failed in terminate: " .. core.text(err)) end

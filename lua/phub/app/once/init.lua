@@ -224,6 +224,11 @@ function once.is_dry() return dry.examiner ~= false end
 attempts.current = notes.replayed_run
 attempts.trace = origins.trace
 
+function attempts.owner()
+  local self = core.once_instance(core.self())
+  if not self.run.is_task then return { hub = self.hub, id = self.id } end
+end
+
 function attempts.is_repeating() return notes.replayed_run() ~= nil and waits.is_retracing() end
 
 -- ---- For operators
