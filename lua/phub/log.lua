@@ -13,14 +13,21 @@ local next = core.unordered_next
 
 local LINE_BYTES = 1000 -- of the message and the fields together: less than PH_LOG_TEXT
 local FIELDS_BYTES, VALUE_BYTES = 700, 200
+local MAX_MEMBERS = VALUE_BYTES // #'"a":1' -- of an object in a field: no more can fit
 local OMITTED = '"...":true'
+
+---@param value any
+---@return boolean
+local function has_own_text(value)
+  local metatable = debug.getmetatable(value)
+  return metatable ~= nil and rawget(metatable, "__tostring") ~= nil
+end
 
 ---@param value any
 ---@return string
 local function text_of(value)
   if type(value) == "string" then return value end
-  local metatable = debug.getmetatable(value)
-  if metatable and rawget(metatable, "__tostring") then
+  if has_own_text(value) then
     local ok, text = pcall(tostring, value)
     if ok then return text end
   end
@@ -36,13 +43,71 @@ local function shorten(text, bytes)
   return utf8_prefix(text, bytes - 3) .. "..."
 end
 
--- A value that JSON cannot hold, or that is too long, becomes text.
+local encode
+
+-- Each of these returns JSON, and whether nothing was left out. The caller checks that the JSON fits.
+
+---@param list any[]
+---@param room integer
+---@return string, boolean
+local function encode_list(list, room)
+  local items, is_complete = {}, true
+  room = room - #"[]"
+  for i = 1, rawlen(list) do
+    local item, is_whole = encode(rawget(list, i), room)
+    is_complete = is_complete and is_whole and #item <= room
+    if #item > room then break end
+    items[i] = item
+    room = room - #item - #","
+  end
+  return "[" .. table.concat(items, ",") .. "]", is_complete
+end
+
+---@param groups table<string, any>[]  of members, of which the earlier ones are left out last
+---@param room integer
+---@param is_complete boolean
+---@return string, boolean
+local function encode_object(groups, room, is_complete)
+  local members = {}
+  room = room - #OMITTED - #"{}"
+  for _, group in ipairs(groups) do
+    for _, name in ipairs(sorted_keys(group)) do
+      local prefix = core.json_encode(name) .. ":"
+      local value, is_whole = encode(group[name], math.min(room - #prefix - #",", VALUE_BYTES))
+      local fits = #prefix + #value < room
+      is_complete = is_complete and is_whole and fits
+      if fits then
+        members[#members + 1] = prefix .. value
+        room = room - #prefix - #value - #","
+      end
+    end
+  end
+  if not is_complete then members[#members + 1] = OMITTED end
+  return "{" .. table.concat(members, ",") .. "}", is_complete
+end
+
+-- Collectors fix the type of a field at its first value, so the type must not depend on the size or the contents.
+-- The room shrinks with each level, which ends cycles.
 ---@param value any
----@return string
-local function encode(value)
+---@param room integer  for a table
+---@return string, boolean
+function encode(value, room)
   local json = type(value) ~= "string" and core.json_encode_small(value)
-  if json and #json <= VALUE_BYTES then return json end
-  return (core.json_encode(shorten(text_of(value), VALUE_BYTES)))
+  if json and (#json <= room or type(value) ~= "table") then return json, true end
+  if type(value) == "number" then return "null", true end
+  if type(value) ~= "table" or has_own_text(value) then
+    return core.json_encode(shorten(text_of(value), VALUE_BYTES)), true
+  end
+  local is_object = core.json_is_object(value)
+  if room <= #OMITTED + #"{}" then return is_object and "{" .. OMITTED .. "}" or "[]", false end
+  if not is_object then return encode_list(value, room) end
+  local members, count = {}, 0
+  for name, member in next, value do
+    count = count + 1
+    if count > MAX_MEMBERS then break end
+    members[shorten(text_of(name), VALUE_BYTES)] = member
+  end
+  return encode_object({ members }, room, count <= MAX_MEMBERS)
 end
 
 -- The function of a future.async works for the process that has started it.
@@ -75,20 +140,7 @@ local function encode_fields(context, given)
     local group = context[name] and context or others
     group[shorten(text_of(name), VALUE_BYTES)] = value
   end
-  local members, room, is_complete = {}, FIELDS_BYTES - #OMITTED - #"{}", true
-  for _, group in ipairs { context, others } do
-    for _, name in ipairs(sorted_keys(group)) do
-      local member = encode(name) .. ":" .. encode(group[name])
-      if #member < room then
-        members[#members + 1] = member
-        room = room - #member - #","
-      else
-        is_complete = false
-      end
-    end
-  end
-  if not is_complete then members[#members + 1] = OMITTED end
-  return "{" .. table.concat(members, ",") .. "}"
+  return (encode_object({ context, others }, FIELDS_BYTES, true))
 end
 
 ---@alias phub.log.write fun(message: any, fields?: table<string, any>)

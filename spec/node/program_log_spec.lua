@@ -59,7 +59,9 @@ describe("phub.log", function()
     assert.same({ "warn", 'a" <- b  {"x":1}\u{FFFD}  ' }, { lines[1].level, lines[1].message })
     assert.same({ "error", 'a"\n\tb \31{"x":1}\u{FFFD} \27', { 1, { a = true } }, 1.5, "name" },
       { fields.level, fields.text, fields.list, fields["7"], fields.named })
-    for _, name in ipairs { "nan", "cycle", "fn", "broken" } do assert.is_string(fields[name], name) end
+    for _, name in ipairs { "fn", "broken" } do assert.is_string(fields[name], name) end
+    assert.is_nil(fields.nan)
+    assert.is_table(fields.cycle[1][1])
     assert.matches("invalid_json", fields.err)
     assert.same({ "nil", {}, { value = "no table" } }, { lines[2].message, lines[2].fields, lines[3].fields })
   end)
@@ -75,6 +77,31 @@ describe("phub.log", function()
     assert.equal("...", (lines[1].message:gsub("€", "")))
     assert.equal(("€"):rep(65) .. "...", lines[2].fields.long)
     assert.equal(900, #lines[3].message)
+  end)
+
+  it("keeps the JSON type of a field and of its members, whatever their size", function()
+    local lines = json_lines [[
+      for _, count in ipairs { 1, 3, 5, 50, 5000 } do
+        local order, prices = { customer = "ann", items = {}, rate = 0 / 0 }, {}
+        for i = 1, count do
+          order.items[i] = { sku = "SKU-100" .. i, title = "A shirt", quantity = i }
+          prices["item" .. i] = i
+        end
+        order.parent = count > 1 and order or nil
+        log.info("order", { count = count, order = order, items = order.items, prices = prices })
+      end]]
+    assert.equal(5, #lines)
+    assert.same({ customer = "ann", items = { { sku = "SKU-1001", title = "A shirt", quantity = 1 } } },
+      lines[1].fields.order)
+    for _, line in ipairs(lines) do
+      local fields = line.fields
+      assert.same({ "object", "array", "object" }, { getmetatable(fields.order).__jsontype,
+        getmetatable(fields.items).__jsontype, getmetatable(fields.prices).__jsontype })
+      assert.same({ "ann", 1, 1 }, { fields.order.customer, fields.order.items[1].quantity, fields.items[1].quantity })
+      assert.equal(fields.count > 1 or nil, fields["..."])
+      assert.equal(fields.count >= 50 or nil, fields.prices["..."])
+      for _, name in ipairs { "order", "items", "prices" } do assert.is_true(#json.encode(fields[name]) <= 200) end
+    end
   end)
 
   it("names the child, also in its future.async, unless the program does", function()
