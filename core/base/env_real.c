@@ -110,6 +110,7 @@ void ph_env_real(ph_env *out) {
   ph_log_set_program_level(is_chosen ? level : PH_LOG_INFO);
   int format = choice_of("PHUB_LOG_FORMAT", formats, 0);
   ph_log_json(format == 1);
+  ph_log_journal(getenv("JOURNAL_STREAM"));
   *out = (ph_env){.ctx = NULL,
                   .now = real_now,
                   .wall = real_wall,

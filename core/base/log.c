@@ -1,6 +1,7 @@
 #include "base/log.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -8,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,6 +18,7 @@
 
 enum { NODE_SIZE = 256 };
 enum { RECENT = 8, PATIENCE_MS = 100, ESCAPED = 6 }; /* bytes that one may need in JSON */
+enum { EXIT_PATIENCE_MS = 1000 };
 
 /* A line written less than a second ago; the same line is counted instead of written again. */
 typedef struct recent {
@@ -45,8 +48,8 @@ static struct {
   pthread_mutex_t mutex;
   source sources[SOURCES];
   unsigned missing;     /* lines since stderr last took one */
-  _Atomic uint64_t due; /* when repeats are to be told that no later line has told; 0: none are */
-  atomic_bool json;
+  _Atomic uint64_t due; /* when to report repeats and missing lines; 0: there are none */
+  atomic_bool json, is_journal;
   atomic_int program_level;
   char node[NODE_SIZE]; /* see ph_log_sign; "": lines are not signed */
   uint64_t count;       /* of both sources, whose lines are numbered together */
@@ -79,6 +82,14 @@ const char *ph_log_split(ph_log_line *l) {
 
 void ph_log_json(bool on) {
   atomic_store(&all.json, on);
+}
+
+void ph_log_journal(const char *stream) {
+  struct stat st;
+  char own[48];
+  bool is_known = stream && fstat(STDERR_FILENO, &st) == 0;
+  if (is_known) snprintf(own, sizeof own, "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino);
+  atomic_store(&all.is_journal, is_known && strcmp(stream, own) == 0);
 }
 
 void ph_log_sign(const char *node) {
@@ -119,6 +130,8 @@ enum { SIGNATURE = ESCAPED * NODE_SIZE + 16, WRITTEN = ESCAPED * PH_LOG_TEXT + S
 
 static size_t format(ph_log_line *l, char out[WRITTEN]) {
   static const char *const levels[] = {"error", "warn", "info", "debug"};
+  static const char *const priorities[] = {"<3>", "<4>", "<6>", "<7>"}; /* of syslog */
+  const char *priority = atomic_load(&all.is_journal) ? priorities[l->level] : "";
   char stamp[PH_LOG_STAMP], times[48] = "", signature[SIGNATURE] = "";
   const char *fields = ph_log_split(l);
   int n;
@@ -128,15 +141,17 @@ static size_t format(ph_log_line *l, char out[WRITTEN]) {
     (void)escape(l->text, text);
     if (escape(all.node, node)) snprintf(signature, sizeof signature, ",\"node\":\"%s\"", node);
     if (l->repeats) snprintf(times, sizeof times, ",\"repeated\":%u", l->repeats);
-    n = snprintf(out, WRITTEN, "{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"%s\"%s%s%s%s}\n",
-                 stamp, levels[l->level], text, fields ? ",\"fields\":" : "", fields ? fields : "",
-                 times, signature);
+    n = snprintf(out, WRITTEN, "%s{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"%s\"%s%s%s%s}\n",
+                 priority, stamp, levels[l->level], text, fields ? ",\"fields\":" : "",
+                 fields ? fields : "", times, signature);
   } else {
     if (l->repeats) snprintf(times, sizeof times, " (repeated %u times)", l->repeats);
     if (all.node[0]) snprintf(signature, sizeof signature, " [logged by %s]", all.node);
     const char *shown = fields && strcmp(fields, "{}") != 0 ? fields : "";
-    n = snprintf(out, WRITTEN, "%s %s %s: %s%s%s%s%s\n", stamp, fields ? "app" : "phub",
-                 levels[l->level], l->text, *shown ? " " : "", shown, times, signature);
+    /* The journal has its own times. */
+    n = snprintf(out, WRITTEN, "%s%s%s %s: %s%s%s%s%s\n", *priority ? priority : stamp,
+                 *priority ? "" : " ", fields ? "app" : "phub", levels[l->level], l->text,
+                 *shown ? " " : "", shown, times, signature);
   }
   return (size_t)n;
 }
@@ -164,28 +179,46 @@ static bool write_quietly(const char *p, size_t n) {
   return rc == (ssize_t)n;
 }
 
-/* The reader of stderr may have stopped: a pipe to a program that hangs, a terminal after Ctrl-S. A
- * node waits for it for PATIENCE_MS at most. */
-static bool has_room(void) {
+/* The reader of stderr may have stopped: a pipe to a program that hangs, a terminal after Ctrl-S.
+ */
+static bool has_room(int patience_ms) {
   struct pollfd fd = {.fd = STDERR_FILENO, .events = POLLOUT};
   int rc;
-  do rc = poll(&fd, 1, all.missing ? 0 : PATIENCE_MS);
+  do rc = poll(&fd, 1, patience_ms);
   while (rc < 0 && errno == EINTR);
   return rc != 0;
 }
 
-static bool write_missing(uint64_t wall) {
+static uint64_t wall_now(void) {
+  struct timespec ts;
+  clock_gettime(CLOCK_REALTIME, &ts);
+  return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+static void report_missing(uint64_t wall, int patience_ms) {
+  if (!all.missing || !has_room(patience_ms)) return;
   ph_log_line note = {.wall = wall, .level = PH_LOG_ERROR};
   char out[WRITTEN];
   snprintf(note.text, sizeof note.text, "%u lines are missing here", all.missing);
-  return write_quietly(out, format(&note, out));
+  if (write_quietly(out, format(&note, out))) all.missing = 0;
 }
 
+/* A pipe's reader may only go on after the exit, so a full pipe is made larger for the last note.
+ */
+static void report_missing_at_exit(void) {
+  int size = all.missing && !has_room(0) ? fcntl(STDERR_FILENO, F_GETPIPE_SZ) : -1;
+  if (size > 0) (void)fcntl(STDERR_FILENO, F_SETPIPE_SZ, size + 1);
+  report_missing(wall_now(), EXIT_PATIENCE_MS);
+}
+
+/* Only the first line that finds no room waits. */
 static void to_stderr(ph_log_line *l) {
   char out[WRITTEN];
-  bool told = has_room() && (!all.missing || write_missing(l->wall));
-  if (told) all.missing = 0;
-  if (!told || !write_quietly(out, format(l, out))) all.missing++;
+  report_missing(l->wall, 0);
+  if (!all.missing && has_room(PATIENCE_MS) && write_quietly(out, format(l, out))) return;
+  all.missing++;
+  if (!atomic_load_explicit(&all.due, memory_order_relaxed))
+    atomic_store_explicit(&all.due, 1, memory_order_relaxed); /* ph_log_rest sets the next time */
 }
 
 /* ---- Kept, and read -------------------------------------------------------------------------- */
@@ -229,11 +262,7 @@ static bool next(uint64_t after, ph_log_line *out) {
 
 /* Without memory a line goes to stderr at once, whoever reads. */
 static void add(int level, const char *text, unsigned repeats) {
-  struct timespec ts;
-  clock_gettime(CLOCK_REALTIME, &ts);
-  ph_log_line l = {.wall = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000,
-                   .level = level,
-                   .repeats = repeats};
+  ph_log_line l = {.wall = wall_now(), .level = level, .repeats = repeats};
   snprintf(l.text, sizeof l.text, "%s", text);
   if (keep(&l) && all.told)
     all.told(all.reader);
@@ -322,6 +351,7 @@ static void forget_old(uint64_t now) {
     if (r->since && now - r->since >= PH_MS(1000)) forget(r);
     if (r->repeats) due = r->since + PH_MS(1000);
   }
+  if (all.missing && !due) due = now == PH_NEVER ? 1 : now + PH_MS(1000);
   atomic_store_explicit(&all.due, due, memory_order_relaxed);
 }
 
@@ -335,7 +365,9 @@ void ph_log_rest(uint64_t now) {
   if (!due || now < due) return;
   int saved = errno;
   pthread_mutex_lock(&all.mutex);
+  report_missing(wall_now(), 0);
   forget_old(now);
+  if (now == PH_NEVER) report_missing_at_exit();
   pthread_mutex_unlock(&all.mutex);
   errno = saved;
 }

@@ -26,8 +26,8 @@ typedef struct ph_log_line {
 
 /* what ph_env.log of a real process does; now: ns */
 void ph_log_write(uint64_t now, int level, const char *text);
-/* Now and then: tells of lines that were repeated, if no other line has come since. PH_NEVER: of
- * all of them, before the program ends. */
+/* Now and then: reports repeated and missing lines, if no other line has come since. PH_NEVER: all
+ * of them, before the program ends. That may wait a second for stderr. */
 void ph_log_rest(uint64_t now);
 uint64_t ph_log_due(void); /* when ph_log_rest has something to write, ns; PH_NEVER */
 
@@ -36,6 +36,8 @@ void ph_log_set_program_level(int level);
 int ph_log_program_level(void);
 
 void ph_log_json(bool on); /* lines on stderr are JSON objects, not text */
+/* Lines begin with their priority if this value of JOURNAL_STREAM, which may be NULL, is stderr. */
+void ph_log_journal(const char *stream);
 /* Lines on stderr name this node from now on, because several nodes write there. */
 void ph_log_sign(const char *node);
 

@@ -6,6 +6,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -134,6 +135,66 @@ static void lines_that_a_full_disk_lacks_are_counted(void **) {
   assert_non_null(strstr(text, "there is room again\n"));
 }
 
+static void idle(ph_env *e) {
+  ph_log_rest(ph_now(e));
+}
+
+static void missing_lines_are_reported_without_a_later_line(void **) {
+  char text[1024];
+  log_through("/dev/./full", idle, text, sizeof text);
+  assert_non_null(strstr(text, "phub error: 1 lines are missing here\n"));
+}
+
+static void missing_lines_are_reported_at_exit_to_a_reader_that_pauses(void **) {
+  enum { LINES = 2000 };
+  static char text[LINES * 128];
+  int fds[2], saved = dup(STDERR_FILENO), said = -1;
+  ph_env e;
+  ph_env_real(&e);
+  assert_int_equal(pipe(fds), 0);
+  dup2(fds[1], STDERR_FILENO);
+  close(fds[1]);
+  for (int i = 0; i < LINES; i++) ph_logf(&e, PH_LOG_WARN, "burst %d", i);
+  ph_log_rest(ph_now(&e));
+  uint64_t now = ph_now(&e), due = ph_log_due();
+  ph_log_rest(PH_NEVER);
+  dup2(saved, STDERR_FILENO);
+  close(saved);
+  assert_true(read(fds[0], text, sizeof text - 1) > 0);
+  close(fds[0]);
+  assert_true(due != PH_NEVER && due + PH_MS(1000) > now);
+  const char *note = strstr(text, "phub error: ");
+  assert_non_null(note);
+  assert_int_equal(sscanf(note, "phub error: %d lines are missing here\n", &said), 1);
+  assert_int_equal(lines_with(text, "burst") + said, LINES);
+}
+
+static void to_the_journal(ph_env *e) {
+  struct stat st;
+  char stream[48];
+  fstat(STDERR_FILENO, &st);
+  for (unsigned other = 0; other < 2; other++) {
+    snprintf(stream, sizeof stream, "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino + other);
+    setenv("JOURNAL_STREAM", stream, 1);
+    ph_env_real(e);
+    for (int level = 0; level <= PH_LOG_DEBUG; level++)
+      e->log(e->ctx, level, other ? "inherited" : "own");
+    ph_log_json(true);
+    e->log(e->ctx, PH_LOG_WARN, other ? "inherited json" : "own json");
+  }
+  unsetenv("JOURNAL_STREAM");
+  ph_env_real(e);
+}
+
+static void lines_for_the_journal_have_their_priority(void **) {
+  char text[2048];
+  log_through("/dev/./null", to_the_journal, text, sizeof text);
+  assert_non_null(strstr(text, "<3>phub error: own\n<4>phub warn: own\n<6>phub info: own\n"
+                               "<7>phub debug: own\n<4>{\"time\":"));
+  assert_int_equal(lines_with(text, "<"), 5);
+  assert_int_equal(lines_with(text, "inherited"), 5);
+}
+
 static void three_times(ph_env *e) {
   for (int i = 0; i < 3; i++) ph_logf(e, PH_LOG_WARN, "the same");
   ph_log_rest(ph_now(e));
@@ -228,6 +289,9 @@ int main(void) {
       cmocka_unit_test(a_closed_stderr_does_not_kill),
       cmocka_unit_test(a_reader_that_stopped_is_not_waited_for),
       cmocka_unit_test(lines_that_a_full_disk_lacks_are_counted),
+      cmocka_unit_test(missing_lines_are_reported_without_a_later_line),
+      cmocka_unit_test(missing_lines_are_reported_at_exit_to_a_reader_that_pauses),
+      cmocka_unit_test(lines_for_the_journal_have_their_priority),
       cmocka_unit_test(repeats_are_told_though_nothing_else_is_logged),
       cmocka_unit_test(lines_can_be_json),
       cmocka_unit_test(a_reader_has_the_lines_until_it_goes),
