@@ -1,6 +1,7 @@
 /* skip: valgrind (too slow there) */
 /* Clusters that talk TLS: who is let in, what is logged, and what a man in the middle can do. */
 #include "net/test/certs.h"
+#include "net/tls/tls_int.h"
 #include "sim.h"
 
 enum { PAIRS = 64 };
@@ -107,6 +108,19 @@ static void both_sides_log_once_why_there_is_no_link(void **) {
           "with n0@sim: it has no certificate");
   refused(&good, &anonymous, "its certificate /CN=node without a certificate is refused",
           "with mem:0: it requires a certificate, and this node has none");
+}
+
+/* As if the openssl.cnf of one host had changed. */
+static void an_alert_is_not_blamed_on_a_missing_certificate(void **) {
+  two(&anonymous, &anonymous);
+  sim_join(&s, 0, 1);
+  assert_true(sim_until(&s, is_mesh, 5000));
+  assert_true(SSL_CTX_set_max_proto_version(((ph__tls *)s.n[1].tls)->ctx, TLS1_2_VERSION));
+  int newcomer = add(&anonymous);
+  sim_connect(&s, newcomer, 7, 1, 5000);
+  sim_ms(&s, 1000);
+  assert_non_null(strstr(s.n[newcomer].last_warning, "the other side refuses: protocol version"));
+  sim_end(&s);
 }
 
 static ph_protection protection(int from, int to) {
@@ -349,6 +363,7 @@ int main(void) {
       cmocka_unit_test(nodes_with_tls_form_a_cluster),
       cmocka_unit_test(a_hidden_node_has_the_certificate_of_any_host),
       cmocka_unit_test(both_sides_log_once_why_there_is_no_link),
+      cmocka_unit_test(an_alert_is_not_blamed_on_a_missing_certificate),
       cmocka_unit_test(a_link_is_encrypted_unless_one_side_opts_out),
       cmocka_unit_test(optional_certificates_are_checked_if_both_nodes_have_one),
       cmocka_unit_test(a_cluster_switches_node_by_node),
