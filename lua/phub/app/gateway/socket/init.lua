@@ -53,7 +53,7 @@ end
 
 --- Neither a device nor a browser shows the response to anybody, so the refusal is logged.
 ---@param route phub.gateway.route
----@param headers table<string, string>
+---@param headers table<string, any>
 ---@return phub.gateway.response
 local function refuse_origin(route, headers)
   local origin, host = headers.origin:sub(1, SHOWN_BYTES), (headers.host or ""):sub(1, SHOWN_BYTES)
