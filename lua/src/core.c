@@ -84,6 +84,7 @@ static void remember(lph_ctx *ctx, bool on) {
 void lph_context_end(lph_ctx *ctx) {
   if (ctx->closing) return;
   ctx->closing = true;
+  lph_memory_limit_end(ctx);
   if (!ctx->rt) return;
   remember(ctx, false);
   lph_exit_group_remove(ctx);
@@ -134,6 +135,7 @@ static lph_ctx *context_new(lua_State *L) {
   lph_ctx *ctx = lua_newuserdatauv(L, sizeof *ctx, 0);
   memset(ctx, 0, sizeof *ctx);
   ctx->fork_gen = lph_fork_generation;
+  ctx->memory_due = PH_NEVER;
   ctx->max_message = 64 << 20;
   ph_list_init(&ctx->starts);
   ph_list_init(&ctx->busy_servers);

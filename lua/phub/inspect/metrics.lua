@@ -1,6 +1,7 @@
 -- phub.metrics: what this node does, in numbers.
 local core = require "phub.core"
 local extension = require "phub.inspect.extension"
+local max_memory = require "phub.inspect.max_memory"
 local resources = require "phub.inspect.resources"
 
 local metrics = {}
@@ -77,6 +78,7 @@ local LAST_TOTALS = {
   { "busy_seconds_total", "counter", "Time for which processes have run." },
   { "cpu_seconds_total", "counter", "CPU time of the program, in all threads." },
   { "memory_bytes", "gauge", "Resident memory of the program." },
+  { "max_memory_bytes", "gauge", "The option max_memory in force, or 0 without a limit." },
   { "memory_limit_bytes", "gauge", "Memory of the host or the limit of a cgroup, whichever is fuller." },
   { "memory_limit_used_bytes", "gauge", "What all programs use of that limit, without reclaimable caches." },
   { "lua_memory_bytes", "gauge", "Memory that Lua uses." },
@@ -119,6 +121,7 @@ function metrics.read()
   values.cpu_seconds_total = os.clock()
   values.key_memory_bytes, values.keys = core.key_memory()
   values.memory_bytes = resources.resident()
+  values.max_memory_bytes = max_memory.bytes or 0
   local limit = resources.memory_limit()
   values.memory_limit_bytes = limit and limit.bytes or 0
   values.memory_limit_used_bytes = limit and limit.used or 0

@@ -5,6 +5,7 @@ local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
 local extension = require "phub.inspect.extension"
 local link_problems = require "phub.inspect.link_problems"
+local max_memory = require "phub.inspect.max_memory"
 local readiness = require "phub.hub.readiness"
 local rejections = require "phub.inspect.rejections"
 local resources = require "phub.inspect.resources"
@@ -300,6 +301,7 @@ local OF_HUBS = {
   zone_problems.same_zone,
   zone_problems.zone_majority,
   zone_problems.zone_needed,
+  max_memory.memory_exceeded,
   resources.low_memory,
   resources.offload_full,
   {

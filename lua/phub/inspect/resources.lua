@@ -93,6 +93,16 @@ function resources.memory_limit(root)
   return nearest
 end
 
+--- The smallest of the limits; nil if none is known.
+---@param root? string  a folder that stands for "/"
+---@return number? bytes
+function resources.memory_size(root)
+  root = root or ""
+  local size = read_fields(root .. "/proc/meminfo").MemTotal * KIB
+  visit_cgroups(root, function(bytes) size = math.min(size, bytes or size) end)
+  return size > 0 and size or nil
+end
+
 ---@return integer  bytes
 function resources.resident() return read_fields "/proc/self/status".VmRSS * KIB end
 

@@ -21,6 +21,7 @@ local schema = require "phub.internal.schema"
 ---@field max_message? integer  bytes, default 64 MiB
 ---@field max_queue? integer  bytes that may wait to be sent to one node, default 256 MiB, at least 2 * max_message
 ---@field max_segment? integer  bytes of a TCP segment between hosts, default 1220
+---@field max_memory? integer|false  resident bytes, above which a leaking child crashes; default: 80 % of the memory
 ---@field max_key_memory? integer  bytes of idempotency keys, beyond which new ones get `busy`; default: no limit
 ---@field max_unproven? integer  connections that have not proven the cookie yet, default 64
 ---@field handshake_timeout? number  ms that such a one has, default 5000
@@ -58,6 +59,7 @@ local MAX_MESSAGE, MAX_QUEUE, MAX_UNPROVEN = 1 << 30, 1 << 40, 1 << 16
 local MIN_SEGMENT, MAX_SEGMENT = 536, 32767
 local MAX_THREADS = 1024
 local MAX_KEY_MEMORY = 1 << 50
+local MIN_MEMORY = 16 << 20 -- a smaller number is meant as MiB
 local BEATS_A_TIMEOUT = 8 -- with four, one late heartbeat can cost a lease
 local FOREVER = 10 * 365 * 24 * 3600 * 1000 -- ms: the core adds times, and multiplies them
 
@@ -145,6 +147,12 @@ local function integer(least, most)
       return ("an integer from %d to %d expected"):format(least, most)
     end
   end
+end
+
+local function memory(value)
+  local bytes = type(value) == "number" and math.tointeger(value)
+  if value == false or bytes and bytes >= MIN_MEMORY then return end
+  return "a whole number of bytes expected, at least 16 MiB; or false"
 end
 
 local TLS = { cert = "string", key = "string", ca = "string", required = "boolean", check_name = "boolean" }
@@ -251,7 +259,7 @@ local CHECKS = {
   max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = timeout,
   join_wait = wait, shutdown_timeout = timeout, exit_when_replaced = boolean, shell = boolean,
   offload_threads = integer(1, MAX_THREADS), max_key_memory = integer(1024, MAX_KEY_MEMORY),
-  max_segment = integer(MIN_SEGMENT, MAX_SEGMENT),
+  max_segment = integer(MIN_SEGMENT, MAX_SEGMENT), max_memory = memory,
   tls = tls, status = status, zone = zone, labels = labels.check,
 }
 
@@ -334,6 +342,7 @@ function node_options.read_labels(given, given_zone)
   return all
 end
 
+node_options.MIN_MEMORY = MIN_MEMORY
 node_options.defaults = DEFAULTS
 node_options.in_force = DEFAULTS -- those of this node's last start
 node_options.node_name = node_name

@@ -28,6 +28,10 @@ void lph_open_log(lph_ctx *ctx, lua_State *L);
 void lph_open_series(lph_ctx *ctx, lua_State *L);
 void lph_log_ready(lph_ctx *ctx); /* there may be lines to read */
 
+/* max_memory.c */
+extern const luaL_Reg lph_memory_limit_functions[];
+void lph_memory_limit_end(lph_ctx *ctx);
+
 /* blocker.c: for ph_loop_tell_blocked */
 void lph_find_blocker(void *ctx, ph_block *out);
 

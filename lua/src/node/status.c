@@ -122,4 +122,5 @@ void lph_open_status(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_observe_functions);
   lph_setfuncs(ctx, L, lph_terminal_functions);
   lph_setfuncs(ctx, L, lph_notify_functions);
+  lph_setfuncs(ctx, L, lph_memory_limit_functions);
 }

@@ -404,6 +404,12 @@ static void in_stretch(lph_ctx *ctx, lua_State *L, lph_level *v) {
   lph_raise(L, PH_EUNYIELDABLE, can_yield(v) ? "ran too long in process.undisturbed" : NULL);
 }
 
+/* The allocator has asked for a check, and the task cannot give way to the event loop for it. */
+static void check_memory(lph_ctx *ctx, lua_State *L) {
+  ctx->check_memory(ctx, true);
+  if (lph_exiting(ctx)) lph_raise(L, PH_EEXIT, "the process has to end");
+}
+
 static const char libraries_key = 0; /* the set of prefixes of core.never_preempt */
 
 static bool has_prefix(const lua_Debug *ar, const char *prefix, size_t n) {
@@ -476,6 +482,7 @@ static void struck(lph_ctx *ctx, lua_State *L, lph_level *v, lua_Debug *ar) {
   if (is_unwinding || !lph_may_stop(ctx, v)) {
     ctx->loses = false;
     if (!relentless) v->searches ? pass_over(ctx, v) : disarm(ctx, v, true);
+    if (ctx->memory_due == 0 && !is_unwinding) check_memory(ctx, L);
     if (wanted || relentless) in_stretch(ctx, L, v);
     return;
   }
@@ -609,6 +616,13 @@ void lph_hook_back(lph_ctx *ctx, lph_level *v) {
 void lph_lose_slice(lph_ctx *ctx, lua_State *L) {
   lph_level *v = ctx->level;
   if (!v || v->L != L || !v->base || v->counts != always_armed(ctx, v) || !can_yield(v)) return;
+  ctx->loses = true;
+  arm(ctx, v, 1);
+}
+
+void lph_interrupt(lph_ctx *ctx) {
+  lph_level *v = ctx->level;
+  if (!may_arm(ctx, v)) return;
   ctx->loses = true;
   arm(ctx, v, 1);
 }

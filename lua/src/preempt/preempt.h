@@ -56,6 +56,8 @@ void lph_level_inherit_search(lph_ctx *ctx, lph_level *v);
  * resumes it again */
 bool lph_level_leave(lph_ctx *ctx, lph_level *v);
 void lph_lose_slice(lph_ctx *ctx, lua_State *L); /* what runs in L gives way soon, if it can */
+/* The same for whatever runs now. As safe as the handler of a signal, so also for the allocator. */
+void lph_interrupt(lph_ctx *ctx);
 /* The task that runs now is not preempted before it waits, but held to unyieldable_timeout. */
 void lph_keep_slice(lph_ctx *ctx);
 bool lph_has_code(lua_State *L, int idx, int err); /* is it an error of phub's with that code? */

@@ -152,7 +152,8 @@ void lph_log_failure(lph_ctx *ctx, lua_State *L, int idx, int level, const char 
   char message[300], trace[700];
   if (!lua_istable(L, idx)) {
     lph_text(L, idx, message, sizeof message);
-    ph_logf(ctx->env, level, "an error: %s", message);
+    ph_logf(ctx->env, level, "%s%s: %s", process ? process : "an error", process ? " crashed" : "",
+            message);
     return;
   }
   field_text(L, idx, 2, message, sizeof message);

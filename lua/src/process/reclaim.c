@@ -44,16 +44,15 @@ struct lph_reclaim {
 
 static const char reclaim_key = 0;
 
-static ph_usage read_usage(const lph_reclaim *r) {
+static ph_usage read_usage(const lph_ctx *ctx) {
   ph_usage usage;
-  r->ctx->env->usage(r->ctx->env->ctx, &usage);
+  ctx->env->usage(ctx->env->ctx, &usage);
   return usage;
 }
 
-/* 0 if it cannot be read */
-static size_t resident_kb(const lph_reclaim *r) {
+size_t lph_resident_kb(const lph_ctx *ctx) {
   double machine = (double)sysconf(_SC_PHYS_PAGES) * (double)sysconf(_SC_PAGESIZE);
-  return (size_t)(read_usage(r).memory * machine / 1024);
+  return (size_t)(read_usage(ctx).memory * machine / 1024);
 }
 
 static uint64_t thread_cpu(void) {
@@ -70,7 +69,7 @@ static void become(lph_reclaim *r, reclaim_state state) {
   if (state == DUE) {
     due = now + PH_MS(IDLE_MS);
     r->since = now;
-    r->cpu = read_usage(r).cpu;
+    r->cpu = read_usage(r->ctx).cpu;
   }
   r->state = ph_timer_start(&r->ctx->sys->timers, &r->timer, due) == 0 ? state : SETTLED;
 }
@@ -98,7 +97,7 @@ static void settle(lph_reclaim *r) {
   uint64_t pause = r->pause ? 2 * r->pause : PH_MS(PAUSE_MS);
   uint64_t least = r->took * PAUSE_PER_COLLECTION;
   r->pause = pause > least ? pause : least;
-  r->kept_kb = resident_kb(r);
+  r->kept_kb = lph_resident_kb(r->ctx);
   r->kept_slots = r->ctx->slots_used;
   r->sampled_heap_kb = lua_gc(r->ctx->service, LUA_GCCOUNT);
   become(r, r->kept_kb >= r->base_kb + BURST_KB ? PAUSED : SETTLED);
@@ -118,7 +117,7 @@ static void collect(lph_reclaim *r) {
 }
 
 static bool is_idle(const lph_reclaim *r) {
-  uint64_t cpu = read_usage(r).cpu;
+  uint64_t cpu = read_usage(r->ctx).cpu;
   uint64_t used = cpu > r->cpu ? cpu - r->cpu : 0; /* a host may have changed threads */
   return used < (ph_now(r->ctx->env) - r->since) / IDLE_SHARE;
 }
@@ -144,7 +143,7 @@ static bool has_grown(lph_reclaim *r) {
   if (now < r->next_sample && heap_kb - r->sampled_heap_kb < BURST_KB / 4) return false;
   r->next_sample = now + PH_MS(SAMPLE_MS);
   r->sampled_heap_kb = heap_kb;
-  size_t kb = resident_kb(r);
+  size_t kb = lph_resident_kb(r->ctx);
   if (kb == 0) return false;
   if (kb < r->kept_kb) r->kept_kb = kb;
   size_t growth = kb - r->kept_kb;
@@ -169,7 +168,7 @@ void lph_reclaim_start(lph_ctx *ctx, lua_State *L) {
   *r = (lph_reclaim){.ctx = ctx, .state = SETTLED};
   lua_rawsetp(L, LUA_REGISTRYINDEX, &reclaim_key);
   ph_timer_init(&r->timer, on_timer);
-  r->base_kb = resident_kb(r);
+  r->base_kb = lph_resident_kb(r->ctx);
   r->kept_kb = r->base_kb;
   ctx->reclaim = r;
 }

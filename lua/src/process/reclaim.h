@@ -10,5 +10,6 @@
 void lph_reclaim_start(lph_ctx *ctx, lua_State *L);
 /* After each step of the event loop, if ctx->reclaim is set. */
 void lph_reclaim_check(lph_reclaim *r);
+size_t lph_resident_kb(const lph_ctx *ctx); /* of this OS process; 0 if it cannot be read */
 
 #endif

@@ -190,6 +190,7 @@ void lph_drive_turn(lph_ctx *ctx) {
     lph_exit_group_note_turn(ctx);
     leave_program(ctx, 128 + ctx->signal);
   }
+  if (ctx->sys->began >= ctx->memory_due) ctx->check_memory(ctx, false);
   if (ctx->reclaim && !ctx->leaves) lph_reclaim_check(ctx->reclaim);
   bool has_left = ctx->leaves && !ctx->leaver;
   if (has_left && lph_exit_group_may_close(ctx)) ctx->exits = true;

@@ -118,7 +118,7 @@ __attribute__((noinline)) static void *resized(void *ud, void *block, size_t old
 }
 
 /* a lua_Alloc */
-static void *allocate(void *ud, void *block, size_t old, size_t size) {
+static inline void *allocate(void *ud, void *block, size_t old, size_t size) {
   if (!block) return new_block(ud, old, size);
   if (!is_shifted(block)) return stock_alloc(ud, block, old, size);
   if (size) return resized(ud, block, old, size);
@@ -126,8 +126,53 @@ static void *allocate(void *ud, void *block, size_t old, size_t size) {
   return NULL;
 }
 
+/* Not inlined, for the same reason. Lua relies on a block being able to shrink. */
+__attribute__((noinline)) static void *out_of_credit(lph_alloc_meter *meter, void *block,
+                                                     size_t old, size_t size) {
+  size_t had = block ? old : 0;
+  if (!meter->allows(meter, size > had ? size - had : 0)) return NULL;
+  return meter->allocate(meter->ud, block, old, size);
+}
+
+static bool charge(lph_alloc_meter *meter, size_t size) { /* false: the credit is used up */
+  meter->credit = (ptrdiff_t)((size_t)meter->credit - size);
+  return meter->credit >= 0;
+}
+
+/* Two lua_Alloc with a meter. The first is faster, since the stock allocator ignores its `ud`. */
+static void *allocate_metered(void *meter, void *block, size_t old, size_t size) {
+  if (size && !charge(meter, size)) return out_of_credit(meter, block, old, size);
+  return allocate(meter, block, old, size);
+}
+
+static void *pass_metered(void *ud, void *block, size_t old, size_t size) {
+  lph_alloc_meter *meter = ud;
+  if (size && !charge(meter, size)) return out_of_credit(meter, block, old, size);
+  return meter->allocate(meter->ud, block, old, size);
+}
+
+void lph_alloc_meter_install(lua_State *L, lph_alloc_meter *meter) {
+  meter->allocate = lua_getallocf(L, &meter->ud);
+  lua_setallocf(L, meter->allocate == allocate ? allocate_metered : pass_metered, meter);
+}
+
+static bool allow_all(lph_alloc_meter *meter, size_t) {
+  meter->credit = PTRDIFF_MAX;
+  return true;
+}
+
+bool lph_alloc_meter_remove(lua_State *L, lph_alloc_meter *meter) {
+  void *ud;
+  lua_Alloc current = lua_getallocf(L, &ud);
+  bool is_on_top = ud == meter && (current == allocate_metered || current == pass_metered);
+  meter->allows = allow_all;
+  if (is_on_top) lua_setallocf(L, meter->allocate, meter->ud);
+  return is_on_top;
+}
+
 bool lph_memory_is_own(lua_State *L) {
-  return lua_getallocf(L, NULL) == allocate;
+  lua_Alloc current = lua_getallocf(L, NULL);
+  return current == allocate || current == allocate_metered;
 }
 
 #if MI_MALLOC_VERSION >= 200 && MI_MALLOC_VERSION < 212

@@ -14,6 +14,17 @@ bool lph_memory_is_own(lua_State *L); /* lph_memory_replace has given the state 
 long lph_memory_trim_begin(void);
 void lph_memory_trim(void);
 void lph_memory_trim_end(long delay);
+/* Counts what a state allocates, with whichever allocator it has. */
+typedef struct lph_alloc_meter {
+  ptrdiff_t credit; /* bytes until `allows` is called, which has to renew it */
+  /* Runs inside the allocator, before a block grows by that much. false: it fails. */
+  bool (*allows)(struct lph_alloc_meter *meter, size_t growth);
+  lua_Alloc allocate; /* of the state without the meter */
+  void *ud;
+} lph_alloc_meter;
+void lph_alloc_meter_install(lua_State *L, lph_alloc_meter *meter);
+/* false: another allocator has been set on top, so the meter must stay valid. It calls nothing. */
+bool lph_alloc_meter_remove(lua_State *L, lph_alloc_meter *meter);
 
 /* value.c */
 /* A table of LPH_KIND_JSON_DECODED is a map whose header is wider than its size requires. So it is

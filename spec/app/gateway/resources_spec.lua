@@ -115,6 +115,18 @@ describe("the limit on memory", function()
     assert_limit("cgroup", 90, 100)
   end)
 
+  it("is the smallest one for the default of max_memory, however full the others are", function()
+    write_host(50)
+    assert.equal(1000 * MIB, resources.memory_size(root))
+    write("/proc/self/cgroup", "0::/pod/node")
+    write_cgroup("/pod/node", { max = "max", current = "1M" })
+    write_cgroup("/pod", { max = "300M", current = "1M" })
+    assert.equal(300 * MIB, resources.memory_size(root))
+    write("/proc/self/cgroup", "4:memory:/docker/17\n0::/")
+    write_cgroup("/memory", { limit_in_bytes = "200M", usage_in_bytes = "1M" })
+    assert.equal(200 * MIB, resources.memory_size(root))
+  end)
+
   it("is read from the kernel", function()
     local limit = resources.memory_limit()
     assert.is_true(limit.used > 0 and limit.bytes > 0)
@@ -133,5 +145,42 @@ describe("the limit on memory", function()
     assert_harmless(node, "its host uses 860 of 1000 MiB.*phub ps %-%-large")
     write_host(160)
     assert.is_false(has_problem(node, "low_memory"))
+  end)
+end)
+
+describe("--max-memory", function()
+  after_each(gateway.finish)
+
+  local function limit_of(...)
+    local file = folders.new() .. "/main.lua"
+    folders.write(file, 'io.stdout:write(require "phub".metrics().max_memory_bytes, "\\n"):flush()')
+    local process = gateway.phub { "run", file, "--name", gateway.name(), ... }
+    local bytes = tonumber(process:expect("^%d+$", gateway.MS))
+    process:signal "term"
+    process:wait(gateway.MS)
+    return bytes
+  end
+
+  it("is a size for each node, and by default the nodes of -n share the memory", function()
+    assert.equal(3 << 30, limit_of("--max-memory", "3G"))
+    assert.equal(900 * MIB, limit_of("--max-memory", "900M", "-n", "2"))
+    assert.near(limit_of() / 2, limit_of("-n", "2"), 1)
+  end)
+
+  it("is no bare number of MiB", function()
+    for _, wrong in ipairs { "512", "1.5G", "2T", "99999999999G" } do
+      local code, output = run("serve", gateway.APP, "--max-memory", wrong)
+      assert.equal(2, code)
+      assert.matches("--max-memory: a size such as 512M", output, 1, true)
+    end
+  end)
+
+  it("is a critical problem that allows a stop, if no child is to blame", function()
+    local node = serve([[
+      ballast = { ("x"):rep(7 << 20), ("y"):rep(7 << 20), ("z"):rep(7 << 20) }
+      phub.gateway.route("GET /", function() return {} end)
+    ]], "--max-memory", "16M")
+    eventually(function() return node:metrics():find 'memory_exceeded",severity="critical"} 1' end, gateway.MS)
+    assert_harmless(node, "exceeds its max_memory of 16 MiB.*%-%-max%-memory")
   end)
 end)

@@ -7,6 +7,7 @@ local MOST_PORTS = 65535
 local ADDRESSES = { "listen", "advertise", "status", "http" }
 local TIMEOUT = "heartbeat-timeout"
 local KEY_MEMORY, MIB = "max-key-memory", 1024 * 1024
+local MEMORY, MEMORY_UNITS = "max-memory", { [""] = 1, M = MIB, G = 1024 * MIB }
 local THREADS = "offload-threads"
 local SEGMENT = "max-segment"
 
@@ -60,6 +61,13 @@ local function read_labels(given)
   return all, err and err.message
 end
 
+---@param text string  such as "512M"
+---@return integer? bytes
+local function read_size(text)
+  local digits, unit = text:upper():match "^(%d+)([MG]?)$"
+  return digits and math.tointeger(1.0 * digits * MEMORY_UNITS[unit]) -- a float cannot wrap around
+end
+
 local function run_one(given, program)
   local secrets, problem = settings.read()
   if not secrets then return command.misused(problem) end
@@ -72,6 +80,7 @@ local function run_one(given, program)
     exit_when_replaced = true, zone = given.zone, shell = given.shell,
     labels = given.label and labels.parse(given.label),
     max_key_memory = given[KEY_MEMORY] and math.tointeger(given[KEY_MEMORY] * MIB),
+    max_memory = given[MEMORY] and read_size(given[MEMORY]),
     offload_threads = math.tointeger(tonumber(given[THREADS])),
     max_segment = math.tointeger(tonumber(given[SEGMENT])),
     status = given.status and { listen = given.status, token = secrets.status_token },
@@ -120,6 +129,7 @@ local function spec_of(given, i, names, env, launcher)
     for _, each in ipairs(type(value) == "table" and value or { value }) do add_option(words, name, each) end
   end
   add_option(words, TIMEOUT, given[TIMEOUT])
+  add_option(words, MEMORY, given[MEMORY])
   add_option(words, KEY_MEMORY, given[KEY_MEMORY])
   add_option(words, THREADS, given[THREADS])
   add_option(words, SEGMENT, given[SEGMENT])
@@ -177,6 +187,8 @@ local function run_several(given, count, launcher)
     require "phub.command.base.print".complain(obstacle)
     return command.NO
   end
+  local share = require "phub.inspect.max_memory".default(count)
+  given[MEMORY] = given[MEMORY] or share and tostring(share)
   local names, specs = {}, {}
   local short, host = name_of(given):match "^(.*)(@.*)$"
   for i = 1, count do names[i] = ("%s%d%s"):format(short, i, host) end
@@ -215,6 +227,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     zone = { value = "NAME", help = "what fails together with this node, such as its host (default: PHUB_ZONE)" },
     label = { value = "NAME=VALUE", several = true,
       help = "a label of this node, which children can require; may be repeated (default: PHUB_LABELS)" },
+    [MEMORY] = { value = "SIZE", help = "end a leaking child when a node takes more, such as 512M (default: 80 %)" },
     [KEY_MEMORY] = { value = "MIB", help = "refuse new idempotency keys while a node has this many MiB of them" },
     [THREADS] = { value = "COUNT", help = "how many calls of process.offload may run at once (default: 4)" },
     [SEGMENT] = { value = "BYTES", help = "the size of TCP segments between hosts (default: 1220)" },
@@ -231,6 +244,9 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     if not count or count < 1 or count > 1000 then return command.misused "-n: a number from 1 to 1000 expected" end
     if given[TIMEOUT] and (tonumber(given[TIMEOUT]) or 0) < 4 then
       return command.misused "--heartbeat-timeout: a number of milliseconds expected, at least 4"
+    end
+    if given[MEMORY] and (read_size(given[MEMORY]) or 0) < require "phub.internal.node_options".MIN_MEMORY then
+      return command.misused "--max-memory: a size such as 512M or 4G expected, at least 16M. A bare number is bytes"
     end
     local key_memory = math.tointeger(tonumber(given[KEY_MEMORY] or 1))
     if not key_memory or key_memory < 1 or key_memory > MIB then
