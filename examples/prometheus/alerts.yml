@@ -89,6 +89,16 @@ groups:
         annotations:
           summary: "The archive of hub {{ $labels.hub }} gets no new points. See the log of its archiver."
 
+      # PhubProblem has warned earlier. The problem keeps short-lived certificates quiet that are renewed in time.
+      - alert: PhubCertificateExpires
+        expr: >
+          phub_certificate_expiry_timestamp_seconds - time() < 3 * 24 * 3600
+          and on (job, instance) phub_hub_problems{kind="certificate_expires"} > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "A certificate or CA of {{ $labels.instance }} ends within three days. `phub status` names it."
+
       - alert: PhubChildrenRestarting
         expr: sum by (job, hub) (increase(phub_hub_child_restarts_total[5m])) > 10
         for: 10m

@@ -250,3 +250,21 @@ tests:
           - exp_labels: { job: phub, instance: a, hub: h, severity: warning }
             exp_annotations:
               summary: "a has found damage in the storage of hub h. Check its disk."
+
+  # The clock of the test begins at 0. Node b has a short-lived certificate, and c has a week left.
+  - interval: 1m
+    input_series:
+      - { series: 'phub_certificate_expiry_timestamp_seconds{job="phub",instance="a"}', values: 86400x40 }
+      - { series: 'phub_certificate_expiry_timestamp_seconds{job="phub",instance="b"}', values: 86400x40 }
+      - { series: 'phub_certificate_expiry_timestamp_seconds{job="phub",instance="c"}', values: 604800x40 }
+      - { series: 'phub_hub_problems{job="phub",instance="a",hub="h",kind="certificate_expires",severity="warning"}', values: 0x10 1x30 }
+      - { series: 'phub_hub_problems{job="phub",instance="b",hub="h",kind="certificate_expires",severity="warning"}', values: 0x40 }
+      - { series: 'phub_hub_problems{job="phub",instance="c",hub="h",kind="certificate_expires",severity="warning"}', values: 1x40 }
+    alert_rule_test:
+      - { alertname: PhubCertificateExpires, eval_time: 11m, exp_alerts: [] }
+      - alertname: PhubCertificateExpires
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { job: phub, instance: a, severity: critical }
+            exp_annotations:
+              summary: "A certificate or CA of a ends within three days. `phub status` names it."

@@ -41,6 +41,17 @@ enum { PH_TLS_WHY = 512 };
 /* Once its user has closed all connections and stopped listening. NULL is allowed. */
 void ph_tls_free(ph_transport *t);
 
+/* Of the node's certificate, its intermediates and its CAs. Times are seconds since 1970, or 0. A
+ * certificate is near its end in the last tenth of its lifetime, but at most 30 days before. */
+typedef struct ph_tls_expiry {
+  int64_t earliest; /* end of any of them */
+  int64_t near;     /* the earliest end that is near or past. The rest describes that certificate */
+  bool is_ca;
+  char subject[PH_TLS_WHY];
+} ph_tls_expiry;
+/* Takes up new files first, as a new connection would. `t` may be NULL. */
+void ph_tls_read_expiry(ph_transport *t, ph_tls_expiry *out);
+
 /* Does a stream that begins with this byte speak TLS? One of frames never does. */
 static inline bool ph_tls_begins(uint8_t first) {
   return first >= 20 && first <= 23;

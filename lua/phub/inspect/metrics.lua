@@ -84,6 +84,7 @@ local LAST_TOTALS = {
   { "lua_memory_bytes", "gauge", "Memory that Lua uses." },
   { "keys", "gauge", "Idempotency keys in this node's memory, those of replicas included." },
   { "key_memory_bytes", "gauge", "Memory that these keys and their replies take." },
+  { "certificate_expiry_timestamp_seconds", "gauge", "The earliest end of its certificate and CAs, or 0 without one." },
   { "log_errors_total", "counter", "Errors in the log." },
   { "log_warnings_total", "counter", "Warnings in the log." },
 }
@@ -125,6 +126,7 @@ function metrics.read()
   local limit = resources.memory_limit()
   values.memory_limit_bytes = limit and limit.bytes or 0
   values.memory_limit_used_bytes = limit and limit.used or 0
+  values.certificate_expiry_timestamp_seconds = core.certificate_expiry()
   values.lua_memory_bytes = math.floor(collectgarbage "count" * 1024)
   return values
 end

@@ -1,6 +1,7 @@
 -- Everything that can be wrong with a hub on a node, and what an operator does about it. Causes precede their effects.
 -- A new entry here appears in `phub status`, in the console and in the alerts, and needs a row in the manual.
 -- The application layer inserts its kinds after some of these.
+local certificates = require "phub.inspect.certificates"
 local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
 local extension = require "phub.inspect.extension"
@@ -301,6 +302,7 @@ local OF_HUBS = {
   zone_problems.same_zone,
   zone_problems.zone_majority,
   zone_problems.zone_needed,
+  certificates.certificate_expires,
   max_memory.memory_exceeded,
   resources.low_memory,
   resources.offload_full,

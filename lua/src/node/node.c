@@ -148,6 +148,18 @@ static int node_started(lua_State *L) {
   return 1;
 }
 
+/* certificate_expiry() -> the earliest end or 0; and of one that is near: end, subject, is_ca */
+static int certificate_expiry(lua_State *L) {
+  ph_tls_expiry expiry;
+  ph_rt_tls_expiry(lph_get(L)->rt, &expiry);
+  lua_pushinteger(L, expiry.earliest);
+  if (!expiry.near) return 1;
+  lua_pushinteger(L, expiry.near);
+  lua_pushstring(L, expiry.subject);
+  lua_pushboolean(L, expiry.is_ca);
+  return 4;
+}
+
 /* node_join(target, ms): dials again and again; hubs hold their first start back for that long */
 static int node_join(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
@@ -403,6 +415,7 @@ static int start_function(lua_State *L) {
 
 static const luaL_Reg functions[] = {{"node_start", node_start},
                                      {"node_started", node_started},
+                                     {"certificate_expiry", certificate_expiry},
                                      {"node_join", node_join},
                                      {"node_joins", node_joins},
                                      {"node_knows_all", node_knows_all},
