@@ -170,7 +170,7 @@ static lua_Integer default_max_values(const lph_ctx *ctx, size_t text_size) {
   return by_size > AT_LEAST ? by_size : AT_LEAST;
 }
 
-/* decode(text, max_depth, allows_null[, max_values]) -> value; or nil, err */
+/* decode(text, max_depth, allows_null[, max_values, rounds]) -> value; or nil, err */
 static int decode(lua_State *L) {
   static const char bom[] = "\xEF\xBB\xBF";
   lph_ctx *ctx = lph_get(L);
@@ -186,6 +186,7 @@ static int decode(lua_State *L) {
   lph_json_reading how = {.max_values = (size_t)most,
                           .max_depth = (int)depth,
                           .allows_null = lua_toboolean(L, 3),
+                          .rounds = lua_toboolean(L, 5),
                           .path = path};
   if (!lph_json_read(ctx, L, text + skipped, n - skipped, &how)) {
     lua_settop(L, 1);

@@ -195,13 +195,15 @@ static int on_number(void *self, const char *text, size_t n) {
   if (digits == n) {
     errno = 0;
     long long integer = strtoll(text, NULL, 10);
-    if (errno == ERANGE) return 0;
-    lua_pushinteger(r->L, integer);
-  } else {
-    double real = lph_json_read_float(text);
-    if (isinf(real)) return 0;
-    lua_pushnumber(r->L, real);
+    if (errno != ERANGE) {
+      lua_pushinteger(r->L, integer);
+      return add_value(r);
+    }
+    if (!r->how->rounds) return 0;
   }
+  double real = lph_json_read_float(text);
+  if (isinf(real)) return 0;
+  lua_pushnumber(r->L, real);
   return add_value(r);
 }
 

@@ -10,6 +10,7 @@ enum { LPH_JSON_MAX_DEPTH = 1000 };
 typedef struct lph_json_reading {
   int max_depth;    /* at most LPH_JSON_MAX_DEPTH */
   bool allows_null; /* in an array and at the top */
+  bool rounds;      /* an integer that does not fit becomes a float */
   size_t max_values;
   /* After a failure: */
   const char *problem; /* specific only if a value is too deep, or a null */

@@ -117,6 +117,11 @@ describe("phub.sql", function()
     assert.same({ {}, 1 }, { call 'return db:once(function(tx) return tx:query "delete from orders" end)' })
   end)
 
+  it("reads back floats that jsonb prints as integers of over 64 bits", function()
+    local rows = call 'return db:read("select $1::jsonb j", sql.json { 2e19, -1.5e300, math.maxinteger })'
+    assert.same({ 2e19, -1.5e300, math.maxinteger }, rows[1].j)
+  end)
+
   it("rolls back and seals each kind of failure, and names its cause", function()
     call "db:once(function() end)"
     for text, pattern in pairs {

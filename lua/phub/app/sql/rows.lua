@@ -10,7 +10,7 @@ local rows = {}
 
 local SPECIAL = { NaN = 0 / 0, Infinity = math.huge, ["-Infinity"] = -math.huge, infinity = math.huge,
   ["-infinity"] = -math.huge }
-local JSON_LIMITS = { max_size = 1 << 30, max_depth = 1000 }
+local JSON_DEPTH = 1000
 local DESCRIBE = [[select typbasetype, typelem, typdelim, typoutput = 'pg_catalog.array_out'::regproc
   from pg_catalog.pg_type where oid = $1]]
 
@@ -20,8 +20,9 @@ local function as_boolean(text) return text == "t" end
 
 local function as_float(text) return SPECIAL[text] or tonumber(text:find "[.e]" and text or text .. ".0") end
 
+-- jsonb prints a large float without a point or an exponent, so an integer that does not fit is rounded.
 local function as_json(text)
-  local value, err = json.decode(text, JSON_LIMITS)
+  local value, err = core.json_decode(text, JSON_DEPTH, true, nil, true)
   if err then error(err.message, 0) end
   return value
 end
