@@ -355,6 +355,17 @@ describe("what a test sends to a node:", function()
     assert.equal("nonode@nohost", phub.node.self())
   end)
 
+  it("phub's strategies, with their options", function()
+    local strategy = phub.strategy.distribution.consistent_hashing { max_load = 1.1 }
+    local back = run(function()
+      assert(phub.start_link { hub_id = "strategies", distribution_strategy = strategy })
+      assert(phub.stop "strategies")
+      return strategy
+    end)
+    assert.same(strategy, back)
+    assert.equal(strategy.belongs_to, back.belongs_to)
+  end)
+
   it("no coroutines, files or objects", function()
     local thread, object = coroutine.create(print), setmetatable({}, { __index = {} })
     assert.error_matches(function() run(function() return thread end) end,

@@ -2,6 +2,7 @@
 --
 -- A function keeps what it sees. Data is copied, loaded modules and their functions become those of the other side, and
 -- other functions go along. Tables are filled in the order of their keys, so that a seed repeats a run exactly.
+local builtin = require "phub.strategy.builtin"
 local core = require "phub.core"
 local errors = require "phub.testing.errors"
 local extension = require "phub.testing.extension"
@@ -137,11 +138,12 @@ function Packer:value(value, where)
   self.modules = self.modules or known_modules()
   local module = self.modules[value]
   if module then return { "module", module[1], module[2] } end
-  if metatable then
+  local strategy = builtin.definition(value)
+  if metatable and not strategy then
     if not core.copy(value) then refuse(where, "a table with a metatable") end
     return { "copy", value } -- an error of phub's, say
   end
-  local object = {}
+  local object = { strategy = strategy and { kind = strategy.kind, name = strategy.name } }
   self.objects[#self.objects + 1] = object
   self.seen[value] = #self.objects
   self[kind == "table" and "fill_table" or "fill_function"](self, object, value, where)
@@ -168,6 +170,13 @@ local function find(module, field)
   return value
 end
 
+-- Without its fields or upvalues, which may refer to other objects.
+local function make(object, env)
+  if object.code then return assert(load(object.code, "=test", "b", env)) end
+  if object.strategy then return require "phub.strategy"[object.strategy.kind][object.strategy.name]() end
+  return {}
+end
+
 --- The values, for functions whose globals are `env`.
 ---@param packed phub.testing.packed
 ---@param env table
@@ -181,9 +190,7 @@ function values.unpack(packed, env)
     if v[1] == "env" then return env end
     return v[2] -- of "copy"; nil
   end
-  for i, object in ipairs(packed.objects) do
-    made[i] = object.code and assert(load(object.code, "=test", "b", env)) or {}
-  end
+  for i, object in ipairs(packed.objects) do made[i] = make(object, env) end
   for i, object in ipairs(packed.objects) do
     for k, key in ipairs(object.keys or {}) do
       rawset(made[i], value(key), value(object.values[k]))
