@@ -5,7 +5,7 @@ local http = require "phub.http"
 
 local connections = {}
 
--- Redirects /to/URL to that URL, and keeps its connections open.
+-- Redirects /to/URL to that URL, is an identity provider at /keys/at/URL, and keeps its connections open.
 local function serve(host)
   connections[host] = 0
   local server = assert(phub.socket.serve(host, 0, function(client)
@@ -14,7 +14,8 @@ local function serve(host)
       repeat until (client:receive() or "") == ""
       local location = line:match "^GET /to/(%S+)"
       local head = location and "302 Found\r\nLocation: " .. location or "200 OK"
-      client:send(("HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n"):format(head))
+      local body = phub.json.encode { issuer = "tests", jwks_uri = line:match "^GET /keys/at/(%S+)", keys = { "key" } }
+      client:send(("HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s"):format(head, #body, body))
     end
   end))
   return select(2, server:getsockname())
@@ -57,6 +58,15 @@ function tests.proxied()
   assert(connections["127.0.0.2"] == 0)
   assert(http.request { url = url_of "127.0.0.1", link_local = true })
   assert(connections["127.0.0.2"] == 1 and connections["127.0.0.1"] == 0)
+end
+
+function tests.provider()
+  local fetch_keys = require "phub.app.gateway.auth.oidc.discovery".fetch_keys
+  local near = url_of "127.0.0.1"
+  local keys, problem = fetch_keys { issuer = "tests", discovery_url = ordinary .. "/keys/at/" .. near }
+  assert(not keys and problem:find "link%-local" and connections["127.0.0.1"] == 0, problem)
+  assert(assert(fetch_keys { issuer = "tests", discovery_url = near .. "keys/at/" .. near })[1] == "key")
+  assert(assert(fetch_keys { issuer = "tests", jwks_url = near })[1] == "key")
 end
 
 port = serve "127.0.0.1"

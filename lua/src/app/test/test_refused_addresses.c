@@ -53,11 +53,16 @@ static void it_gives_a_proxy_no_such_address(void **) {
   run("proxied");
 }
 
+static void it_allows_only_the_configured_host_of_an_identity_provider(void **) {
+  run("provider");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(it_refuses_an_address_a_name_and_a_redirect),
       cmocka_unit_test(it_shares_no_connection_of_a_request_that_allows_them),
       cmocka_unit_test(it_gives_a_proxy_no_such_address),
+      cmocka_unit_test(it_allows_only_the_configured_host_of_an_identity_provider),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,15 +15,20 @@ function discovery.is_secure_url(url)
   return host ~= nil and not host:find "@" and (scheme == "https" or is_loopback(host))
 end
 
---- Follows no redirects, which could lead to plain HTTP.
+---@param url string  a secure one
+---@return string
+local function host_of(url) return (url:lower():match "//([^/?]+)":gsub(":%d*$", "")) end
+
+--- Follows no redirects, which could lead to plain HTTP. Only the host that the operator has named may be link-local.
 ---@param url string
----@param ca? string
+---@param options phub.gateway.provider_options
 ---@return table?
 ---@return string? problem
-local function get_object(url, ca)
+local function get_object(url, options)
+  local is_configured = host_of(url) == host_of(options.jwks_url or options.discovery_url)
   local response, err = http.request {
     url = url, headers = { Accept = "application/json, application/jwk-set+json" }, timeout = TIMEOUT_MS,
-    max_size = MAX_BYTES, ca = ca,
+    max_size = MAX_BYTES, ca = options.ca, link_local = is_configured,
   }
   if not response then return nil, tostring(err) end
   if response.status ~= 200 then return nil, ("%s has answered with the status %d"):format(url, response.status) end
@@ -37,7 +42,7 @@ end
 ---@return string? problem
 local function find_jwks_url(options)
   if options.jwks_url then return options.jwks_url end
-  local metadata, problem = get_object(options.discovery_url, options.ca)
+  local metadata, problem = get_object(options.discovery_url, options)
   if not metadata then return nil, problem end
   if metadata.issuer ~= options.issuer then
     return nil, ("the provider calls itself %s, and the option issuer must be exactly that")
@@ -58,7 +63,7 @@ function discovery.fetch_keys(options)
   local url, problem = find_jwks_url(options)
   if not url then return nil, problem end
   local set
-  set, problem = get_object(url, options.ca)
+  set, problem = get_object(url, options)
   if not set then return nil, problem end
   if type(set.keys) ~= "table" or json.is_object(set.keys) then return nil, url .. " has no list of keys" end
   return set.keys
