@@ -65,10 +65,11 @@ spec:
             - --join
             - house:7000
             - --cluster-size=3
+            # On all addresses, because `kubectl port-forward` dials the pod's loopback address.
             - --http
-            - $(POD_IP):8080
+            - 0.0.0.0:8080
             - --status
-            - $(POD_IP):7070
+            - 0.0.0.0:7070
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

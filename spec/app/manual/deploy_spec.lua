@@ -129,6 +129,11 @@ describe("examples/deploy/kubernetes.yaml", function()
     assert.equal(container.volumeMounts[1].mountPath .. "/actors", values.PHUB_STORAGE)
   end)
 
+  it("serves HTTP and the status on the loopback address too, which `kubectl port-forward` dials", function()
+    local command = table.concat(container.command, " ")
+    for _, option in ipairs { "--http", "--status" } do assert.matches(option .. " 0.0.0.0:", command, 1, true) end
+  end)
+
   it("starts pods that are ready only together, and serve the counter", function()
     local free, ports = free_ports(#container.ports), {} -- a free port for the name and number of each port
     for i, port in ipairs(container.ports) do
@@ -157,7 +162,7 @@ describe("examples/deploy/kubernetes.yaml", function()
             words[#words + 1] = ("127.0.0.%d:%s"):format(peer, port)
           end
         else
-          words[#words + 1] = expand(word)
+          words[#words + 1] = expand(word):gsub("^0%.0%.0%.0", env.POD_IP) -- these pods share one network
         end
       end
       start(words, env)
