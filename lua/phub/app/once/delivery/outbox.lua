@@ -72,6 +72,7 @@ local FAILURE_PAUSES = backoff(PAUSES.first, 30000, 10)
 local NOT_STARTED = {
   start_failed = true, invalid_child_spec = true, invalid_option = true, incompatible_strategies = true,
   not_serialisable = true, too_large = true, missing_child_mapping = true, invalid_placement = true,
+  not_supported = true,
 }
 
 --- The instances on this node that have had a failing cast.
