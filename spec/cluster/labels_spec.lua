@@ -7,9 +7,13 @@ local servers = require "spec.support.servers"
 
 local MS = 60000
 
-local function command(env, ...)
+local function launch(env, ...)
   env.PHUB_COOKIE = cluster.cookie
-  local process = os_process.script("lua/bin/phub", { args = { ... }, env = env })
+  return os_process.script("lua/bin/phub", { args = { ... }, env = env })
+end
+
+local function command(env, ...)
+  local process = launch(env, ...)
   return process:wait(MS).code, process.errors .. process.out
 end
 
@@ -19,19 +23,27 @@ describe("phub run", function()
     folders.remove()
   end)
 
-  local function run(env, ...)
-    local program = folders.new() .. "/show.lua"
-    folders.write(program, [[
-      print("has " .. require "phub.internal.labels".text(require "phub".node.labels()) .. ".")
-      os.exit(0, true) ]])
-    return command(env, "run", program, ...)
+  local function program()
+    local path = folders.new() .. "/show.lua"
+    folders.write(path, [[
+      print("has " .. require "phub.internal.labels".text(require "phub".node.labels()))
+      io.stdout:flush() ]])
+    return path
+  end
+
+  local function labels_with(env, ...)
+    local process = launch(env, "run", program(), ...)
+    local text = process:expect("has (.*)", MS)
+    process:signal "term"
+    process:wait(MS)
+    return text
   end
 
   it("takes labels from --label, or else from PHUB_LABELS, and adds the zone", function()
     local env = { PHUB_LABELS = "gpu=yes, url=a=b", PHUB_ZONE = "East" }
-    assert.matches("has gpu=yes url=a=b zone=east.", select(2, run(env)), 1, true)
-    assert.matches("has a=1 b=2 zone=east.", select(2, run(env, "--label", "a=1", "--label", "b=2")), 1, true)
-    assert.matches("has a=1 zone=west.", select(2, run({}, "-n", "1", "--label", "a=1,zone=West")), 1, true)
+    assert.equal("gpu=yes url=a=b zone=east", labels_with(env))
+    assert.equal("a=1 b=2 zone=east", labels_with(env, "--label", "a=1", "--label", "b=2"))
+    assert.equal("a=1 zone=west", labels_with({}, "-n", "1", "--label", "a=1,zone=West"))
   end)
 
   it("refuses malformed labels, and a second zone", function()
@@ -41,7 +53,7 @@ describe("phub run", function()
       { "in PHUB_LABELS", { PHUB_LABELS = "gpu=" } },
       { "zone=a contradicts", { PHUB_LABELS = "zone=a" }, "--zone", "b" },
     } do
-      local code, text = run(table.unpack(case, 2))
+      local code, text = command(case[2], "run", program(), table.unpack(case, 3))
       assert.equal(2, code)
       assert.matches(case[1], text, 1, true)
     end
@@ -53,13 +65,13 @@ describe("stored children that require labels", function()
   local databases = 0
 
   setup(function() server = servers.postgres() end)
-  teardown(function() server:stop() end)
-  before_each(function() c, node = cluster.start(0, { hub = false }), nil end)
-  after_each(function()
-    if node then node:kill() end
+  teardown(function()
+    server:stop()
     os_process.finish()
     folders.remove()
   end)
+  before_each(function() c, node = cluster.start(0, { hub = false }), nil end)
+  after_each(function() return node and node:kill() end)
 
   local function new_database()
     databases = databases + 1

@@ -72,6 +72,7 @@ local function start_hub(settings)
   options.hub_id = "h"
   options.storage = settings.storage or settings.folder and settings.folder .. "/" .. phub.node.self()
   options.child_specs = settings.child_specs
+  options.founding_size = settings.founding_size
   assert(phub.start_link(options))
 end
 
@@ -151,6 +152,18 @@ describe("the labels of a node", function()
       phub.node.labels().group = "us"
       return phub.node.labels()
     end))
+  end)
+
+  it("apply to a hub that has started before its node", function()
+    local cluster <close> = testing.cluster { nodes = 1 }
+    assert.same({ "labels", 1 }, { cluster[1]:run(function(name)
+      assert(phub.node.stop())
+      start_hub { child_specs = { spec_of("a", EU) } }
+      phub.process.sleep(1000)
+      local before = waiting "a"
+      assert(phub.node.start { name = name, labels = EU })
+      return before, phub.call("h", "a", "add")
+    end, cluster[1].name) })
   end)
 
   it("are shown by phub status, also for a node without hubs", function()
@@ -317,6 +330,32 @@ describe("children that require labels", function()
     assert.equal(1, cluster[1]:run(phub.call, "h", "b", "add"))
     local late = cluster:add(nil, EU)
     assert.equal(late.name, cluster[1]:run(phub.call, "h", "a", "where"))
+  end)
+
+  it("raise the format of a directory whose cluster is not founded yet, which opens again", function()
+    local settings = { folder = folders.new_in_memory(), founding_size = 3, child_specs = { spec_of("a", EU) } }
+    local cluster <close> = open({ EU }, settings)
+    cluster[1]:stop()
+    local file = ("%s/%s/hub.db"):format(settings.folder, cluster[1].name)
+    assert.equal(8, (">I4"):unpack(folders.read(file), 61))
+    cluster[1]:start()
+    for _ = 1, 2 do cluster:add(nil, US) end
+    cluster[2]:run(start_group, EU, { durable = true })
+    assert.same({ "1", CHILDREN + 1 }, { used_nodes(cluster, cluster[2]) })
+    assert.equal(0, count_logged(cluster, "damaged"))
+  end)
+
+  it("leave the format of directories alone until the first of them starts", function()
+    local settings = { folder = folders.new_in_memory() }
+    local function format_after(action)
+      local cluster <close> = open({ EU, US }, settings)
+      cluster[1]:run(action)
+      for _, node in ipairs(cluster) do node:stop() end
+      return ((">I4"):unpack(folders.read(("%s/%s/hub.db"):format(settings.folder, cluster[2].name)), 61))
+    end
+    assert.equal(4, format_after(function() assert(start_child(spec_of("a", {}, { durable = true }))) end))
+    settings.folder = folders.new_in_memory()
+    assert.equal(8, format_after(function() assert(start_child(spec_of("a", EU))) end))
   end)
 
   for _, storage in ipairs { "directories", "PostgreSQL" } do

@@ -33,8 +33,9 @@ local WAYS_IN = [[
   local function code(result, err) return result and "ok" or err.code end
   local function start(id)
     local future, err = phub.start_child("h", spec(id), { awaitable = true, timeout = 50000 })
-    local failure = err or future:await().errors[1]
-    return code(not failure, failure)
+    if not future then return err.code end
+    local failure = future:await().errors[1]
+    return failure and failure.reason or "ok"
   end
   return table.concat({
     start "started",

@@ -242,7 +242,7 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason);
 /* True if a failure of this start would be neither logged nor tried again. */
 bool ph_hub_is_first_start(ph_hub *h, uint64_t token);
 /* Or this: the start function is not on this node. err: PH_ENOMODULE or PH_ENOFUNCTION; why: a line
- * for the log. */
+ * for the log. The hub itself passes PH_EPLACEMENT for missing labels. */
 void ph_hub_lacks(ph_hub *h, uint64_t token, int err, const char *why);
 /* The host answers a `check`: err 0, as above, or PH_ESTARTFAILED if the module raises an error. */
 void ph_hub_checked(ph_hub *h, uint64_t token, int err, const char *why);
@@ -293,7 +293,8 @@ bool ph_row_is_here(const ph_row *r);
 bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n);
 /* a local instance first, else by node name; 0: none */
 ph_pid ph_row_pid(ph_hub *h, const ph_row *r);
-/* "backoff", "moving", "partitioned", "node_down", "blocked", "state", "asleep"; NULL: it runs */
+/* "backoff", "moving", "partitioned", "node_down", "labels", "blocked", "state", "asleep"; NULL: it
+ * runs */
 const char *ph_row_waiting(ph_hub *h, const ph_row *r);
 /* The node that the child has blocked, or during whose grace it waits; NULL: there is none. */
 const char *ph_row_awaited_node(const ph_hub *h, const ph_row *r);
