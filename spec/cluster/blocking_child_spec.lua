@@ -67,7 +67,7 @@ describe("a child that blocks its node", function()
 
   it("in a callback is named, and waits for a restart on request", function()
     local blocked, other = block_in "callback"
-    assert.is_truthy(other:logged "child bad has blocked")
+    eventually(function() return other:logged "child bad has blocked" == 1 end, WAIT_MS)
     assert.matches("has blocked " .. blocked.name, other:eval(WHY), 1, true)
     assert.same({ "critical", "bad", true }, other:eval(PROBLEM))
     assert.is_true(other:eval_within(WAIT_MS, "return phub.restart_child('h', 'bad', { timeout = 30000 })"))

@@ -45,12 +45,12 @@ for _, node in ipairs(c) do
 end
 local ids = new:eval_within(WAIT_MS, START, CHILDREN, blocked.name)
 new:eval("phub.cast('h', ..., 'block')", ids[1])
-eventually(function() return new:logged("child " .. ids[1] .. " has blocked") end, WAIT_MS)
+eventually(function() return new:logged("child " .. ids[1] .. " has blocked") > 0 end, WAIT_MS)
 eventually(function()
   local counts = new:eval(COUNT_PLACES, ids)
   return counts[old.name] and counts.node_down and not counts.moving and not counts[blocked.name]
 end, WAIT_MS)
-assert(not old:logged "malformed", "the old node cannot read the heartbeats")
+assert(old:logged "malformed" == 0, "the old node cannot read the heartbeats")
 assert(new:eval_within(WAIT_MS, "return phub.restart_child('h', ...)", ids[1]))
 blocked:kill()
 assert(old:eval("return phub.node.forget(...)", blocked.name))

@@ -49,7 +49,7 @@ describe("an actor whose timer blocks its node", function()
     c[1]:send(CALL, "bad", "plan", 30000)
     local others = eventually(function()
       for i, node in ipairs(c) do
-        if node:logged "has been blocked.*note:bad" then return { c[i % 3 + 1], c[(i + 1) % 3 + 1] } end
+        if node:logged "has been blocked.*note:bad" > 0 then return { c[i % 3 + 1], c[(i + 1) % 3 + 1] } end
       end
     end, WAIT_MS)
     for _, node in ipairs(others) do

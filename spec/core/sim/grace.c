@@ -116,14 +116,14 @@ static bool keeps_placement(const sim *s) {
 }
 
 void sim_grace(sim *s) {
-  int hosts[SIM_IDS], node = sim_some(s), scenario = sim_below(s, 3);
+  int hosts[SIM_IDS], node = sim_some(s), scenario = sim_below(s, 4);
   if (node < 0 || !sim_member(s, node) || sim_ables(s) < 3) return;
   bool has_grace = s->w->config.grace > MARGIN_MS && !s->w->durable && keeps_placement(s);
   find_hosts(s, hosts);
   if (!has_grace || scenario == 0)
     is_blocked(s, node);
   else if (scenario == 1)
-    is_cut_off(s, node, hosts);
-  else
     crashes(s, node, hosts);
+  else
+    is_cut_off(s, node, hosts);
 }
