@@ -101,7 +101,7 @@ function selected.counted(count) return ("%d %s"):format(count, count == 1 and "
 ---@field participle string  the field of the JSON, and a word of the messages
 ---@field concurrency integer
 
----@param err phub.error  of a restart or a stop
+---@param err phub.error|{ errors: phub.stop_error[] }  of a restart or a stop
 ---@return boolean
 local function is_missing_child(err)
   local of_stop = err.code == "stop_failed" and err.errors[1]

@@ -112,7 +112,7 @@ function rolling.run(name, hub, which, options, act)
   local key, message = schema.check(options, OPTIONS)
   if key ~= nil then return core.refuse("invalid_option", tostring(key), message) end
   local refusal = selection.refuse_journal(name)
-  if refusal then return nil, refusal end
+  if refusal then return nil, refusal --[[@as phub.rolling_error]] end
   core.check_wait()
   local hub_id = type(hub) == "string" and hub or hub.hub_id
   local ms = rawget(options, "timeout") or TIMEOUT_MS

@@ -118,9 +118,9 @@ local function from_row(hub, row)
   local child = from_registry(hub, row.id)
   if row.is_stopped and not child then return nil end
   child = child or { id = row.id, instances = {}, waiting = row.sleeps and "asleep" or "moving" }
+  row.spec.id = row.id
+  row.spec.nodes = nil -- a guided child's mapping is no field of a program's spec
   child.spec = row.spec
-  child.spec.id = row.id
-  child.spec.nodes = nil -- a guided child's mapping is no field of a program's spec
   child.metadata = row.metadata
   return child
 end
