@@ -151,6 +151,7 @@ void ph__move_free(ph_move *m) {
   ph__fence_end(&m->fence);
   ph_bytes_unref(h->env, m->state);
   ph_bytes_unref(h->env, m->reason);
+  ph_bytes_unref(h->env, m->refusal);
   ph_free(h->env, m);
 }
 

@@ -73,6 +73,7 @@ typedef struct ph_move {
   ph_bytes *state;   /* a packed value, maybe with that of its timers behind it; NULL: none */
   uint64_t state_at; /* when the times that those timers have left were right, ns */
   ph_bytes *reason;  /* why it fails */
+  ph_bytes *refusal; /* the last error of a new place, in any try */
   uint64_t said;     /* the flush that tells the new place its last word */
   ph_fence fence;    /* before TAKEN is sent; AWAITS_PREPARED: has the peer received the state? */
   ph_state_version version; /* of the state, since it was last given to a process */

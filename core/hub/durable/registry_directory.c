@@ -17,8 +17,8 @@ static int timeout_error(const ph_hub *, const ph_filing *) {
   return PH_ENODETIMEOUT;
 }
 
-static int respec(ph_hub *h, ph_row *r, ph_spec *spec) {
-  return h->directory_calls->respecced(h, r, spec);
+static int respec(ph_hub *h, ph_row *r, ph_spec *spec, ph_bytes *meta) {
+  return h->directory_calls->respecced(h, r, spec, meta);
 }
 
 /* Stops, also those of static children, are recorded only in the registry. */

@@ -76,9 +76,10 @@ typedef enum ph_db_kind {
   /* A claim for a static child, whose row is created once for each spec. n: version of child_specs;
    * m: hash of the spec, negated if it replaces another of version 0; a: spec; b: metadata. */
   PH_DB_PROPOSE,
-  PH_DB_SAVE,    /* a: state; m = 1: only a holder may delete the row. NO: the row is not held. */
-  PH_DB_RECORD,  /* Part of an earlier SAVE. a: key; b: value, or empty to remove the record */
-  PH_DB_RESPEC,  /* a: spec. NO: there is no such child, or another session holds the row. */
+  PH_DB_SAVE,   /* a: state; m = 1: only a holder may delete the row. NO: the row is not held. */
+  PH_DB_RECORD, /* Part of an earlier SAVE. a: key; b: value, or empty to remove the record */
+  /* a: spec; m = 1: b is the metadata. NO: no such child, or another session holds the row. */
+  PH_DB_RESPEC,
   PH_DB_RELEASE, /* n: due */
   PH_DB_DELETE,  /* of a held row. n > 0: also PH_DB_UNLIST. MARKED: done, and a stop waited */
   /* Version n of child_specs lacks the child, so a later one may create it again. m = 1: the same

@@ -439,6 +439,31 @@ ph_statics *ph_hub_statics(ph_hub *h, uint64_t version);
  * and PH_ESPEC with *why. */
 [[nodiscard]] int ph_hub_restart_as(ph_op *op, const char **why);
 
+/* ---- Updates: a new spec or new metadata, with the state kept -------------------------------- */
+
+/* Gives the child the spec and the metadata of that operation. Errors as of ph_hub_restart_as, and
+ * PH_ENOMODULE or PH_ENOFUNCTION. After an error, nothing has changed. */
+[[nodiscard]] int ph_hub_update(ph_op *op, const char **why);
+
+typedef enum ph_update_stage : uint8_t {
+  PH_UPDATE_UNDER_WAY,
+  /* In the other stages the change is stored, and this node has no outdated instance. */
+  PH_UPDATE_DOWN, /* the child, or one of its replicas, does not run */
+  PH_UPDATE_ASLEEP,
+  PH_UPDATE_RUNS
+} ph_update_stage;
+
+/* Replaces an outdated replica or start on this node if that is safe now, and returns a stage.
+ * The host calls it repeatedly, on one holder after the other. *reason: why the child has failed
+ * last, or NULL; borrowed. PH_ESTARTFAILED: the update must be undone now, to save the state.
+ * PH_EPARTITIONED. */
+[[nodiscard]] int ph_hub_advance_update(ph_hub *h, const char *id, size_t len, ph_bytes **reason);
+
+/* Hurries the registry's changes so far to this node's disk and to a second node. They are there
+ * once ph_hub_are_updates_secure is true for the result. */
+uint64_t ph_hub_secure_updates(ph_hub *h);
+bool ph_hub_are_updates_secure(const ph_hub *h, uint64_t mark);
+
 /* ---- Messages by child id ------------------------------------------------------------------- */
 
 /* Where messages for this child go now. PH_EAGAIN, *pid = 0: it does not run at the moment, or

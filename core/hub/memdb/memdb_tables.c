@@ -355,6 +355,7 @@ static ph_db_outcome change_child(const call *c, entry *e, const ph_db_op *op) {
   case PH_DB_RESPEC:
     if (!is_free_or_own(c, e)) return PH_DB_NO;
     assign(c, &e->spec, op->a);
+    if (op->m == 1) assign(c, &e->meta, op->b);
     return PH_DB_DONE;
   case PH_DB_SAVE:
   case PH_DB_KEEP:

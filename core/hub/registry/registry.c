@@ -302,6 +302,11 @@ int ph__intent_add(ph_hub *h, ph_row *r, const ph_intent *in) {
   x->is_new = old ? old->is_new : !in->confirmed;
   x->is_converted = old && (old->is_converted || old->spec->durable != in->spec->durable);
   x->has_run = old && old->has_run;
+  if (old) { /* new metadata leaves the instance as it is */
+    x->awake = old->awake;
+    x->is_active = old->is_active;
+    x->left = old->left;
+  }
   x->unrun = old ? old->unrun : in->unrun && !r->facts;
   if (h->env->note && !old && in->writer != PH_SELF && !h->sys->nodes[in->writer]->peer)
     ph__note(h, "a start is learnt whose writer is not in view", r);

@@ -1,5 +1,6 @@
-/* Restarts on demand. The child keeps its start number, and so all that it has saved. A new spec is
- * a later version of the same intent.
+/* Restarts on demand, and updates. The child keeps its start number, and so all that it has saved.
+ * A new spec, or new metadata, is a later version of the same intent. A restart then drops the
+ * instance's state, whereas an update hands it to the next instance.
  *
  * Only the instance on this node is restarted. The host finds the nodes that have one, and waits
  * until the next instance runs. */
@@ -33,13 +34,18 @@ static bool awaits_merge(ph_hub *h, const ph_row *r) {
   return ph__has_register(h, r) && (r->live->confirmed || ph__is_linearizable(h));
 }
 
-static int check(ph_hub *h, const ph_row *r, const ph_spec *spec) {
+static int check_start(ph_hub *h, const ph_row *r, const ph_spec *spec) {
   if (ph__partitioned(&h->self)) return PH_EPARTITIONED;
   if (!r || h->life.stage != PH_WORKS || !h->view.agreed) return PH_EAGAIN;
   if (r->awaits) return PH_EAGAIN; /* its instance may return, and would miss the restart */
   /* Only a running instance merges, and it may need another spec to run. */
   bool may_correct = spec && !(r->child && r->child->state == PH_CH_RUNNING);
-  if (!may_correct && awaits_merge(h, r)) return PH_EAGAIN;
+  return !may_correct && awaits_merge(h, r) ? PH_EAGAIN : 0;
+}
+
+static int check(ph_hub *h, const ph_row *r, const ph_spec *spec) {
+  int err = check_start(h, r, spec);
+  if (err) return err;
   return (r->child ? is_settled(r->child) || may_abandon(r->child, spec) : !r->facts) ? 0
                                                                                       : PH_EAGAIN;
 }
@@ -80,6 +86,26 @@ static ph_member *successor(ph_hub *h, const ph_child *c) {
   return heir && !ph__left_out(heir) ? heir : NULL;
 }
 
+/* True if the instance has asked to stay, or has a callback to finish and save. */
+static bool defers_restart(ph_hub *h, ph_child *c) {
+  if (c->state != PH_CH_RUNNING) return false;
+  return (c->proc->stays && ph__child_stays(h, c)) || ph__last_callback_defers(h, c);
+}
+
+/* Makes way for an instance with the intent's spec, under the rules of a move. */
+static void replace(ph_hub *h, ph_child *c) {
+  bool stands_by = ph__has_replicas(h, c->row) && ph__one_active(h) && !ph__own_fact(c)->role;
+  if (ph__has_unsaved_state(h, c) && !stands_by) {
+    ph_member *to = ph__move_waits(h, c) ? NULL : successor(h, c);
+    if (to) ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, to);
+    return;
+  }
+  if (defers_restart(h, c)) return;
+  ph__last_callback_release(c);
+  ph__saved_respec(c);
+  ph__restart_here(h, c, PH_MANNER_PLAIN);
+}
+
 /* A requester restarts the replicas in its view one by one. Two single instances merge first.
  * The state may stem from after the requested restart, so it is handed over as in a move. */
 bool ph__restart_outdated(ph_hub *h, ph_child *c) {
@@ -87,17 +113,10 @@ bool ph__restart_outdated(ph_hub *h, ph_child *c) {
   if (!in || c->spec == in->spec || in->proposed) return false;
   bool is_taken_care_of =
       ph__has_replicas(h, c->row) ? !in->is_late : c->row->facts && c->row->facts->next;
-  if (is_taken_care_of || ph__spec_hash(c->spec) == ph__spec_hash(in->spec)) return false;
+  if (is_taken_care_of || !ph__is_outdated(c)) return false;
   if (check(h, c->row, NULL)) return false;
   if (!ph__qualifies(&h->self, in->spec) && ph__home_of(h, c->row)) return false; /* it moves */
-  bool stands_by = ph__has_replicas(h, c->row) && ph__one_active(h) && !ph__own_fact(c)->role;
-  if (ph__has_unsaved_state(h, c) && !stands_by) {
-    ph_member *to = ph__move_waits(h, c) ? NULL : successor(h, c);
-    if (to) ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, to);
-    return true;
-  }
-  ph__saved_respec(c);
-  ph__restart_here(h, c, PH_MANNER_PLAIN);
+  replace(h, c);
   return true;
 }
 
@@ -127,24 +146,27 @@ static const char *spec_refusal(const ph_intent *in, const ph_spec *spec) {
 }
 
 /* The clock rises by one only: a stop that was asked for since the start still ends the child. */
-static int change_intent(ph_hub *h, ph_row *r, const ph_intent *old, ph_spec *spec) {
+static int change_intent(ph_hub *h, ph_row *r, const ph_intent *old, ph_spec *spec,
+                         ph_bytes *meta) {
   ph_intent in = {.num = old->num,
                   .clock = old->clock + 1,
                   .writer = PH_SELF,
                   .confirmed = old->confirmed,
                   .spec = spec,
-                  .meta = old->meta};
+                  .meta = meta};
   return ph__intent_add(h, r, &in) < 0 ? PH_ENOMEM : 0;
 }
 
 /* Other starts get the spec too, because they take over if the first one was withdrawn. */
-int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) {
+int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec, ph_bytes *meta) {
+  bool keeps_meta = meta == r->live->meta;
   ph__able_look(h, spec->entry);
   for (const ph_intent *in = r->live->next, *next; in; in = next) {
     next = in->next;
-    if (!spec_refusal(in, spec) && change_intent(h, r, in, spec)) return PH_ENOMEM;
+    if (spec_refusal(in, spec)) continue;
+    if (change_intent(h, r, in, spec, keeps_meta ? in->meta : meta)) return PH_ENOMEM;
   }
-  if (change_intent(h, r, r->live, spec)) return PH_ENOMEM;
+  if (change_intent(h, r, r->live, spec, meta)) return PH_ENOMEM;
   if (r->child) ph__saved_respec(r->child);
   ph__tell_row(h, r);
   return 0;
@@ -156,27 +178,46 @@ static bool changes_spec(const ph_row *r, const ph_spec *spec) {
   return r->live->spec != spec;
 }
 
+static bool has_open_handle(const ph_child *c) {
+  const ph_saver *s = ph__saver_of(c);
+  return s && s->handle.state == PH_HANDLE_OPEN;
+}
+
 /* A claim that finds another spec in the database ends the start. The instance could then neither
  * save nor commit its own end. */
 static bool awaits_claim(const ph_hub *h, const ph_child *c) {
-  const ph_saver *s = ph__saver_of(c);
-  bool holds_row = s && s->handle.state == PH_HANDLE_OPEN;
-  return h->cfg.database && c->proc && !holds_row;
+  return h->cfg.database && c->proc && !has_open_handle(c);
+}
+
+static int change(ph_hub *h, ph_row *r, ph_spec *spec, ph_bytes *meta, const char **why) {
+  *why = spec_refusal(r->live, spec);
+  if (*why) return PH_ESPEC;
+  /* A child that waits for its labels can still get new metadata. */
+  bool is_new = ph__spec_hash(spec) != ph__spec_hash(r->live->spec);
+  int err = is_new ? ph__check_new_requires(h, spec, why) : 0;
+  if (err) return err;
+  if (r->child && awaits_claim(h, r->child)) return PH_EAGAIN;
+  return r->child ? ph__change_spec(h, r, spec, meta) : h->directory->respec(h, r, spec, meta);
+}
+
+static void log_dropped_state(const ph_hub *h, const ph_child *c) {
+  bool has_state = ph__has_unsaved_state(h, c) || ph__holds_only_state(ph__move_of(c));
+  if (!has_state || !ph__is_outdated(c) || ph__is_standby(c)) return;
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: child %.*s restarts with a new spec and a fresh state; update_children would "
+          "keep its state",
+          h->id, (int)c->row->id_len, c->row->id);
 }
 
 static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   ph_row *r = ph_hub_find(h, q->id, q->id_len);
   int err = check(h, r, q->spec);
   if (r) ph__sleeper_awaited(h, r);
-  if (!err && changes_spec(r, q->spec)) {
-    *why = spec_refusal(r->live, q->spec);
-    if (*why) return PH_ESPEC;
-    if ((err = ph__check_new_requires(h, q->spec, why))) return err;
-    if (r->child && awaits_claim(h, r->child)) return PH_EAGAIN;
-    err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);
-  }
-  if (!err && r->child) restart_on_request(h, r->child);
-  return err;
+  if (!err && changes_spec(r, q->spec)) err = change(h, r, q->spec, r->live->meta, why);
+  if (err || !r->child) return err;
+  log_dropped_state(h, r->child);
+  restart_on_request(h, r->child);
+  return 0;
 }
 
 /* A guided child keeps its nodes under a new spec. */
@@ -192,4 +233,131 @@ int ph_hub_restart_as(ph_op *op, const char **why) {
   if (!err) err = restart_as(op->hub, &op->rows[0], why);
   ph_op_free(op);
   return err;
+}
+
+/* ---- Updates */
+
+/* A working instance is not stopped for a start function that no node has. */
+static int check_entry(ph_hub *h, const ph_row *r, ph_entry *e) {
+  const ph_child *c = r->child;
+  if (!c || !c->proc || e == c->spec->entry || ph__somebody_has(h, r, e)) return 0;
+  int lack = ph__lacks(&h->self, e);
+  return lack && !ph__others_may_have(h, e) ? lack : PH_EAGAIN;
+}
+
+/* True if only the child's state is here, and waits for the next try of a move. A child that fails
+ * on every node spends nearly all of its time so. */
+static bool rests_between_nodes(const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  bool rests = c->state == PH_CH_PARKED && !c->proc && m && m->step == PH_AWAITS_RETRY;
+  return rests && !ph__is_ending(c) && !ph__is_over(c);
+}
+
+/* The failures of the previous spec do not count against the new one. */
+static void forget_failed_tries(ph_child *c, ph_move *m) {
+  m->install_due = 0;
+  ph_bytes_unref(c->hub->env, m->refusal);
+  m->refusal = NULL;
+  if (!rests_between_nodes(c) || !ph__is_outdated(c)) return;
+  ph__failures_end(c);
+  ph__child_adopt_spec(c);
+  m->tries = 0;
+  ph__move_timer(m, 0);
+}
+
+static int update(ph_hub *h, const ph_req *q, const char **why) {
+  ph_row *r = ph_hub_find(h, q->id, q->id_len);
+  ph_child *c = r ? r->child : NULL;
+  int err = c && rests_between_nodes(c) ? check_start(h, r, q->spec) : check(h, r, q->spec);
+  if (r) ph__sleeper_awaited(h, r);
+  if (!err) err = check_entry(h, r, q->spec->entry);
+  if (err) return err;
+  /* As in awaits_claim: also without a process, the child may hold a state that would end with its
+   * start. If it has arrived with that state and never run, it has not even begun its claim. */
+  if (c && h->directory->needs_handle(c->spec) && !has_open_handle(c))
+    return ph__saved_open(h, c) == PH_ENOMEM ? PH_ENOMEM : PH_EAGAIN;
+  err = change(h, r, q->spec, q->meta, why);
+  if (err || !c) return err;
+  c->fresh = false; /* another answer of the strategy is no disagreement between nodes now */
+  if (ph__move_of(c)) forget_failed_tries(c, ph__move_of(c));
+  return 0;
+}
+
+int ph_hub_update(ph_op *op, const char **why) {
+  int err = keep_nodes(op);
+  if (!err) err = update(op->hub, &op->rows[0], why);
+  ph_op_free(op);
+  return err;
+}
+
+static bool do_all_replicas_run(ph_hub *h, const ph_row *r) {
+  ph_member *const *home;
+  size_t running = 0;
+  for (const ph_fact *f = r->facts; f; f = f->next, running++)
+    if (f->state != PH_FACT_RUNNING) return false;
+  return running >= ph__homes(h, r, &home);
+}
+
+static bool belongs_elsewhere(ph_hub *h, const ph_row *r) {
+  return ph__has_replicas(h, r) ? ph__copy_goes(h, r) : ph__next_home(h, r) != NULL;
+}
+
+/* reconcile.c moves a child that belongs elsewhere, and replaces a single instance that has
+ * started. Invariant: no running replica is stopped while another one is down, so a bad spec never
+ * reaches them all. */
+static void hasten_replacement(ph_hub *h, ph_child *c) {
+  const ph_row *r = c->row;
+  if (may_abandon(c, r->live->spec)) {
+    ph__holds_only_state(ph__move_of(c)) ? ph__child_abandon_start(h, c) : replace(h, c);
+    return;
+  }
+  if (!ph__has_replicas(h, r) || check(h, r, NULL) || !ph__is_home(h, r)) return;
+  bool may_stop = !ph__move_of(c) && do_all_replicas_run(h, r);
+  if (c->state != PH_CH_RUNNING || may_stop) replace(h, c);
+}
+
+/* The instance has the intent's spec. A move that is deferred or has failed is not waited for. */
+static ph_update_stage stage_of(ph_hub *h, ph_child *c) {
+  const ph_row *r = c->row;
+  if (!ph__is_respec_stored(c)) return PH_UPDATE_UNDER_WAY;
+  if (!is_settled(c)) return rests_between_nodes(c) ? PH_UPDATE_DOWN : PH_UPDATE_UNDER_WAY;
+  if (c->state == PH_CH_ASLEEP) return PH_UPDATE_ASLEEP;
+  if (c->state != PH_CH_RUNNING) return PH_UPDATE_DOWN;
+  const ph_move *m = ph__move_of(c);
+  bool moves = m ? m->step != PH_AWAITS_RETRY : belongs_elsewhere(h, r) && !ph__child_stays(h, c);
+  if (moves) return PH_UPDATE_UNDER_WAY;
+  return ph__has_replicas(h, r) && !do_all_replicas_run(h, r) ? PH_UPDATE_DOWN : PH_UPDATE_RUNS;
+}
+
+/* A state that instances refuse is dropped after PH_INSTALL_MS. Half of that is for the undoing. */
+static bool is_state_at_risk(const ph_hub *h, const ph_move *m) {
+  return m && m->install_due && ph_due(h->env, PH_INSTALL_MS / 2) >= m->install_due;
+}
+
+int ph_hub_advance_update(ph_hub *h, const char *id, size_t len, ph_bytes **reason) {
+  ph_row *r = ph_hub_find(h, id, len);
+  ph_child *c = r ? r->child : NULL;
+  *reason = NULL;
+  if (ph__partitioned(&h->self)) return PH_EPARTITIONED;
+  if (!r || !h->view.agreed) return PH_UPDATE_UNDER_WAY;
+  if (!c) return r->facts ? PH_UPDATE_UNDER_WAY : PH_UPDATE_DOWN;
+  ph__sleeper_awaited(h, r);
+  if (ph__is_outdated(c)) hasten_replacement(h, c);
+  c = r->child; /* it may have gone */
+  if (!c) return PH_UPDATE_UNDER_WAY;
+  int stage = ph__is_outdated(c) ? PH_UPDATE_UNDER_WAY : stage_of(h, c);
+  const ph_move *m = ph__move_of(c);
+  if (c->extra) *reason = m && m->refusal ? m->refusal : c->extra->reason;
+  return is_state_at_risk(h, m) ? PH_ESTARTFAILED : stage;
+}
+
+uint64_t ph_hub_secure_updates(ph_hub *h) {
+  ph__fence(h, &h->requests.update_shared, PH_SECOND, NULL);
+  if (ph__disk_waits(h)) ph__fence(h, &h->requests.update_stored, PH_DISK, NULL);
+  return h->requests.update_shared.flush;
+}
+
+bool ph_hub_are_updates_secure(const ph_hub *h, uint64_t mark) {
+  bool is_stored = !ph__fence_waits(&h->requests.update_stored) || ph__known(h, PH_DISK) >= mark;
+  return is_stored && ph__known(h, PH_SECOND) >= mark;
 }

@@ -23,7 +23,8 @@ typedef enum form {
   REDISTRIBUTION, /* STARTS with the option of lua/phub/hub/redistribution.lua */
   NEED,           /* the spec of a message */
   NEW_SPEC,       /* the spec of a restart, on the requesting node */
-  FINAL_SPEC      /* the same on the child's node: it has been altered and admitted */
+  EDITED_SPEC,    /* that of an update: it was altered before it was edited */
+  FINAL_SPEC      /* either on the child's node: it has been altered and admitted */
 } form;
 
 /* A userdata: an error raised halfway, or the end of the process, frees it all. The registry keeps
@@ -345,7 +346,7 @@ static int submit(lua_State *L, call *c) {
   bool single = c->form != STARTS && c->form != REDISTRIBUTION;
   int refused = has_new_specs ? lph_own_admit(L, c->hub, A_WHAT, A_OPTIONS, single) : 0;
   if (refused) return refused;
-  if (c->form == NEW_SPEC) return push_spec(L, c);
+  if (c->form == NEW_SPEC || c->form == EDITED_SPEC) return push_spec(L, c);
   if (c->form == NEED || c->form == FINAL_SPEC) {
     lua_pushlightuserdata(L, c->op);
     c->op = NULL;
@@ -377,7 +378,7 @@ static int check_existing(lua_State *L, call *c) {
 static int refuse_option(lua_State *L, const call *c) {
   static const char *const functions[] = {"start_child",   "start_children",       "stop_child",
                                           "stop_children", "children_redist_init", "a message",
-                                          "restart_child", "restart_child"};
+                                          "restart_child", "update_children",      "restart_child"};
   const lph_options *o = &c->options;
   lua_pushnil(L);
   lph_push_error(L, o->err, "%s of %s: %s: %s", ph_err_text(o->err), functions[c->form], o->key,
@@ -500,7 +501,7 @@ static int add_spec(lua_State *L, call *c, size_t index) {
   if (!refused && from)
     refused = lph_child_metadata(c->ctx, L, from, PH_EOPTION, &c->scratch, &c->own, &given);
   if (!refused && !given) c->own = ph_bytes_ref(c->metadata);
-  if (!refused && !is_final)
+  if (!refused && !is_final && c->form != EDITED_SPEC)
     refused = lph_hook_alter(L, c->hub, &c->own, guided ? &c->nodes : NULL, &c->scratch);
   if (!refused) refused = lph_specs_add_at(L, c->hub, c->op, NULL, c->own, &c->scratch, index);
   ph_bytes_unref(lph_env(c->ctx), c->own);
@@ -588,7 +589,7 @@ static int start(lua_State *L, form what) {
   if (n == 0) return answer_empty_list(L, c);
   if (o->metadata && !o->err && pack_metadata(L, c, o->metadata)) lua_replace(L, A_LATER);
   lua_settop(L, A_TOP);
-  bool has_nodes = what == NEW_SPEC || what == FINAL_SPEC; /* a guided child keeps them */
+  bool has_nodes = what >= NEW_SPEC; /* a guided child keeps them */
   if (!o->err && !has_nodes && lph_mapping_check(L, hub->h, o)) lua_replace(L, A_LATER);
   lua_settop(L, A_TOP);
   return call_run(L, c, PH_OP_START, single ? read_one_spec : read_spec);
@@ -621,6 +622,11 @@ int lph_op_need(lua_State *L) {
 /* prepare_spec(hub, spec, options) -> the spec of a restart, altered and admitted; or nil, err */
 static int prepare_spec(lua_State *L) {
   return start(L, NEW_SPEC);
+}
+
+/* prepare_edited_spec(hub, spec, options) -> the spec of an update, admitted; or nil, err */
+static int prepare_edited_spec(lua_State *L) {
+  return start(L, EDITED_SPEC);
 }
 
 int lph_op_respec(lua_State *L) {
@@ -715,8 +721,12 @@ static int stop_selected(lua_State *L) {
   return request(L, "stop_children", stop_selected_now);
 }
 
-const luaL_Reg lph_op_functions[] = {
-    {"watch_starts", watch_starts},     {"start_child", start_child},
-    {"start_children", start_children}, {"stop_child", stop_child},
-    {"stop_children", stop_children},   {"stop_selected", stop_selected},
-    {"prepare_spec", prepare_spec},     {NULL, NULL}};
+const luaL_Reg lph_op_functions[] = {{"watch_starts", watch_starts},
+                                     {"start_child", start_child},
+                                     {"start_children", start_children},
+                                     {"stop_child", stop_child},
+                                     {"stop_children", stop_children},
+                                     {"stop_selected", stop_selected},
+                                     {"prepare_spec", prepare_spec},
+                                     {"prepare_edited_spec", prepare_edited_spec},
+                                     {NULL, NULL}};

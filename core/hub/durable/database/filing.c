@@ -222,26 +222,34 @@ void ph__filing_forget(ph_hub *h, ph_filing *f, ph_start_outcome outcome) {
 typedef struct respec {
   ph_query query;
   ph_spec *spec;
+  ph_bytes *meta;
   char id[];
 } respec;
+
+ph_db_op ph__respec_op(ph_key id, const ph_spec *spec, const ph_bytes *meta) {
+  ph_db_op op = {.kind = PH_DB_RESPEC, .id = id, .m = 1, .a = {spec->blob, spec->blob_len}};
+  if (meta) op.b = (ph_key){meta->data, meta->len};
+  return op;
+}
 
 static void respecced(ph_hub *h, ph_query *query, int outcome) {
   respec *x = PH_CONTAINER(query, respec, query);
   ph_row *r = outcome == PH_DB_DONE ? ph_hub_find(h, x->id, query->op.id.n) : NULL;
-  if (r && !r->child && !r->live->proposed && h->directory_calls->respecced(h, r, x->spec))
-    ph__oom(h);
+  bool follows = r && !r->child && !r->live->proposed;
+  if (follows && h->directory_calls->respecced(h, r, x->spec, x->meta)) ph__oom(h);
   ph_spec_unref(&h->specs, x->spec);
+  ph_bytes_unref(h->env, x->meta);
   ph_free(h->env, x);
 }
 
 /* The registry follows the row, since a claim would restore the stored spec. */
-int ph__respec_store(ph_hub *h, ph_row *r, ph_spec *spec) {
+int ph__respec_store(ph_hub *h, ph_row *r, ph_spec *spec, ph_bytes *meta) {
   respec *x = ph_zalloc(h->env, sizeof *x + r->id_len);
   if (!x) return PH_ENOMEM;
   memcpy(x->id, r->id, r->id_len);
   x->spec = ph_spec_ref(spec);
-  x->query.op =
-      (ph_db_op){.kind = PH_DB_RESPEC, .id = {x->id, r->id_len}, .a = {spec->blob, spec->blob_len}};
+  x->meta = ph_bytes_ref(meta);
+  x->query.op = ph__respec_op((ph_key){x->id, r->id_len}, spec, meta);
   x->query.done = respecced;
   ph_hub_query(h, &x->query);
   return 0;

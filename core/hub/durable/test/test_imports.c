@@ -160,7 +160,7 @@ static void fail_pair(void) {
 
 static void change_spec(void) {
   ph_row *r = ph_hub_find(hub(2), run.s->name, strlen(run.s->name));
-  assert_int_equal(ph__change_spec(hub(2), r, r->live->spec), 0);
+  assert_int_equal(ph__change_spec(hub(2), r, r->live->spec, r->live->meta), 0);
   hs_ms(run.s->w, 2000);
 }
 

@@ -77,7 +77,7 @@ static void outdate_the_spec(hs *s, int) {
   ph_spec *spec = hs_spec(s, h, "other", "permanent");
   for (int id = 0; id < CT_KIDS; id++) {
     ph_row *r = hs_row(s, 0, id);
-    assert_int_equal(ph__change_spec(h, r, spec), 0);
+    assert_int_equal(ph__change_spec(h, r, spec, r->live->meta), 0);
     r->live->is_late = true;
     ph__row_dirty(h, r);
   }

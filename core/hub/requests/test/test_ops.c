@@ -320,7 +320,7 @@ static void a_child_with_two_lasting_starts_can_be_restarted(void **) {
   assert_ptr_equal(r->live->next->spec, r->live->spec);
 
   ph_spec *spec = hs_spec(s, h, "slow", "permanent");
-  assert_int_equal(ph__change_spec(h, hs_row(s, holder, 0), spec), 0);
+  assert_int_equal(ph__change_spec(h, hs_row(s, holder, 0), spec, NULL), 0);
   assert_ptr_equal(hs_row(s, holder, 0)->live->spec, spec);
   assert_ptr_equal(hs_row(s, holder, 0)->live->next->spec, spec);
   ph_spec_unref(&h->specs, spec);
