@@ -40,6 +40,15 @@ local function broken_rules(change)
   return table.concat(rules, " ")
 end
 
+local function add_update(history, update)
+  update.kind = "update"
+  update.at = 15
+  update.ended = 45
+  history.update = update
+  history.final.spec = { start = { "module", "start", { "c" } } }
+  history.final.metadata = {}
+end
+
 local FAULTS = {
   ["blank-state"] = function(h) h.topic.version = 0 end,
   ["lineage"] = function(h) h.timer.writer = "old" end,
@@ -72,6 +81,9 @@ local FAULTS = {
   ["terminate-blank"] = function(h) h.terminate.version = 0 end,
   ["terminate-cut"] = function(h) h.terminate.ended = nil end,
   ["terminate-skipped"] = function(h) h.terminate = nil end,
+  ["update-result"] = function(h) add_update(h, { edit = "spec", code = "busy" }) end,
+  ["update-undone"] = function(h) add_update(h, { edit = "broken", code = "timeout", is_alone = true }) end,
+  ["update-lost"] = function(h) add_update(h, { edit = "metadata", revision = 1, result = {} }) end,
   ["stop-result"] = function(h) h.stop = { kind = "stop", at = 15, ended = 31, result = true } end,
   ["restart-result"] = function(h) h.restart = { kind = "restart", at = 100, ended = 200, result = true } end,
   ["migrate-result"] = function(h)

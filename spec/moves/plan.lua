@@ -20,6 +20,7 @@ plans.FEATURES = {
 
   overlap = 0.5, short_timeout = 0.2, slow_start = 0.2, very_slow_start = 0.03, failing_start = 0.1,
   failing_handover = 0.1, hanging_start = 0.03, stops = 0.12, restarts = 0.12,
+  updates = 0.25,
 }
 
 function plans.can_skip(name) return plans.FEATURES[name] ~= nil or steps[name] ~= nil end
@@ -92,6 +93,7 @@ end
 local function draw_step(plan, number)
   local name = draw.one(STEP_NAMES)
   local stop, restart = maybe("stops", "stop"), maybe("restarts", "restart")
+  local update = maybe("updates", "update")
   local slow, very_slow = maybe("slow_start", 100, 1500), maybe("very_slow_start", 12000)
   local failing_start = maybe("failing_start", "start")
   local hanging_start = maybe("hanging_start", "hang")
@@ -106,7 +108,8 @@ local function draw_step(plan, number)
     timeout = maybe("short_timeout", 10, 300),
     -- Of the target. A number is the time of a start in ms.
     trouble = hanging_start or failing_start or failing_handover or very_slow or slow,
-    meddling = stop or restart,
+    meddling = stop or restart or update,
+    edit = draw.pick("spec", "spec", "metadata", "broken"), -- of an update
     meddling_ms = math.random(0, 8) * (plan.latency + 0.2),
     jobs = draw_jobs(plan, number, stop or restart),
   }
@@ -177,6 +180,13 @@ function plans.draw(seed, skip)
   math.randomseed(seed)
   skipped = skip or {}
   return draw_labels(maybe "strain" and strain.draw(seed, skipped) or draw_gracefully(seed))
+end
+
+--- The labels that a child requires. Every other revision of an update has some.
+---@param revision? integer
+function plans.requires_of(plan, child, revision)
+  if not revision then return child.requires end
+  return revision % 2 == 1 and plan.labels or nil
 end
 
 --- The spec of a child. Every other version of the static list changes the specs that keep their state by that.

@@ -39,6 +39,12 @@ function steps.migrate.run(run, step, request)
   end
 end
 
+steps.update = { weight = 3 }
+function steps.update.run(run, step, request)
+  run:trouble(run:member(step.target), step.trouble)
+  run:update(run:member(step.node), step, request, 0)
+end
+
 -- Only plans under strain have this step: a child asks to stay, and never lets go.
 steps.defer = { weight = 0 }
 function steps.defer.run(run, step, request)

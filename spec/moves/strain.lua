@@ -6,7 +6,7 @@ local strain = {}
 
 local BRISK = { init = 100, prepare = 30, alter = 100, terminate = 100 }
 local SLOW = { init = 8000, prepare = 1500, alter = 2500, terminate = 4000 }
-local OVERLAPPING = { "leave", "leave", "drain", "undrain", "migrate", "defer" }
+local OVERLAPPING = { "leave", "leave", "drain", "undrain", "migrate", "defer", "update" }
 local BALLAST = 240000 -- bytes in each handover, so that five of them would overflow the queue of a link
 local NARROW_LINKS = { max_message = 256 * 1024, max_queue = 1024 * 1024 }
 
@@ -58,6 +58,7 @@ local function draw_step(plan, overlapping)
     target = math.random(60),
     child = draw.one(plan.busy),
     jobs = {},
+    edit = draw.pick("spec", "spec", "metadata", "broken"),
     pause_ms = draw.pick(0, 10, 300, 2000, 6000, 25000),
   }
   if overlapping[choice] then

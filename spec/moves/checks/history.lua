@@ -4,7 +4,7 @@ History.__index = History
 
 local OWN_KINDS = {
   "init", "callback", "terminate", "sent", "stop", "restart", "migrate", "placed", "final", "hang", "loss",
-  "misplaced",
+  "misplaced", "update",
 }
 local NODE_KINDS = { "leave", "drain", "undrain", "roll", "published", "defer", "probe", "finished", "final_job" }
 

@@ -8,6 +8,7 @@ local requests = require "spec.moves.checks.requests"
 local survival = require "spec.moves.checks.survival"
 local timers = require "spec.moves.checks.timers"
 local topics = require "spec.moves.checks.topics"
+local updates = require "spec.moves.checks.updates"
 
 local checks = {}
 
@@ -22,6 +23,7 @@ end
 local function judge_child(history)
   check_hangs(history)
   requests.check_child(history)
+  updates.check_child(history)
   local was_reset = history.child.turns_durable or (history.restart[1] and not history.child.durable)
   if was_reset or not lineage.check(history) then return end -- the other rules presume one lineage
   messages.check(history)

@@ -28,7 +28,7 @@ local function check_restart(history, restart)
 end
 
 local function is_migration_true(history, migration, place)
-  local is_barred = history.child.requires and not migration.is_qualified
+  local is_barred = migration.requires and not migration.is_qualified
   if migration.result then return migration.after == migration.target and place == migration.target end
   if migration.code == "invalid_placement" then return is_barred and place == migration.before end
   local is_target_drained = migration.code == "node_not_found" and history.drain[1]

@@ -17,7 +17,7 @@ local node = {
   move_finishers = finishers.move_and_finish,
   inspect_finishers = finishers.inspect,
 }
-local open_requests = 0
+local open_requests = {} -- a set of entries
 
 local function static_specs(plan, hub)
   local specs = {}
@@ -99,7 +99,8 @@ end
 function node.inspect_children()
   for _, id in ipairs(here.plan.ids) do
     local hub = here.plan.children[id].hub
-    local entry = here.note { kind = "final", child = id, spec = phub.child_lookup(hub, id), infos = {} }
+    local spec, _, metadata = phub.child_lookup(hub, id, { with_metadata = true })
+    local entry = here.note { kind = "final", child = id, spec = spec, metadata = metadata, infos = {} }
     entry.result = here.send("last", id, "call", {})
     local pid = phub.get_pid(hub, id)
     for _, topic in ipairs(pid and { "init_topic", "later_topics", "room" } or {}) do
@@ -109,15 +110,21 @@ function node.inspect_children()
 end
 
 function node.request(entry, delay_ms)
-  open_requests = open_requests + 1
+  open_requests[entry] = true
   phub.process.spawn(function()
     if delay_ms > 0 then phub.process.sleep(delay_ms) end
     here.note_result(entry, requests[entry.kind](here.note(entry)))
-    open_requests = open_requests - 1
+    open_requests[entry] = nil
   end)
 end
 
-function node.has_requests() return open_requests > 0 end
+---@param kind? string  default: any
+function node.has_requests(kind)
+  for entry in pairs(open_requests) do
+    if not kind or entry.kind == kind then return true end
+  end
+  return false
+end
 
 function node.is_settled(members)
   for _, hub in ipairs(HUBS) do
@@ -127,7 +134,7 @@ function node.is_settled(members)
       if not next(instances) then return false end
     end
   end
-  return open_requests == 0
+  return not node.has_requests()
 end
 
 function node.await_members(names)

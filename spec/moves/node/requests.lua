@@ -2,6 +2,9 @@
 local draw = require "spec.plain.draw"
 local here = require "spec.moves.node.here"
 local phub = require "phub"
+local plans = require "spec.moves.plan"
+
+local UPDATE_MS, BROKEN_UPDATE_MS = 40000, 3000
 
 local requests = {}
 
@@ -43,12 +46,32 @@ end
 
 function requests.migrate(entry)
   entry.before = requests.place_of(entry.child)
+  entry.requires = (phub.child_lookup("main", entry.child) or {}).requires
   local ok, err = phub.migrate_child("main", entry.child, entry.target, { timeout = entry.timeout })
   entry.after = requests.place_of(entry.child)
   return ok, err
 end
 
 function requests.restart(entry) return phub.restart_child("main", entry.child, { timeout = here.CALL_TIMEOUT_MS }) end
+
+local edits = {}
+
+function edits.spec(child, revision)
+  child.spec.start[3][2] = revision
+  child.spec.requires = plans.requires_of(here.plan, here.plan.children[child.id], revision)
+end
+
+function edits.broken(child) child.spec.start[3][2] = "broken" end
+
+function edits.metadata(child, revision) child.metadata.revision = revision end
+
+function requests.update(entry)
+  local function edit(child) edits[entry.edit](child, entry.revision) end
+  local timeout = entry.edit == "broken" and BROKEN_UPDATE_MS or UPDATE_MS
+  local result, err = phub.update_children("main", entry.child, edit, { timeout = timeout })
+  entry.restored = err and err.restored
+  return result, err
+end
 
 function requests.stop(entry)
   phub.cast("main", entry.child, { op = "work", ms = draw.pick(0, 200) }) -- so the move may find the stop unread

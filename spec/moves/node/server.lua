@@ -1,6 +1,7 @@
 -- The children. Every callback writes to the journal which version of the state it has found, and makes the next one.
 local here = require "spec.moves.node.here"
 local phub = require "phub"
+local plans = require "spec.moves.plan"
 
 local gen_server, process = phub.gen_server, phub.process
 
@@ -68,10 +69,14 @@ end
 
 local server = {}
 
-function server.init(id)
+local revisions = {} -- of the spec, by instance
+
+function server.init(args)
+  local id, revision = args.id, args.revision
   local child = here.plan.children[id]
   local state = { id = id, version = 0, born = process.now(), infos = {} }
-  note("init", state)
+  note("init", state).revision = revision
+  revisions[instance()] = revision
   process.trap_exit(child.traps or false)
   here.delay "init"
   if here.plan.pace and here.trouble() == "start" then error "trouble" end
@@ -84,7 +89,9 @@ end
 
 function server.handle_call(state, message, from)
   handle(state, message)
-  if message.op ~= "defer" then return { key = message.key, born = state.born, infos = state.infos } end
+  if message.op ~= "defer" then
+    return { key = message.key, born = state.born, infos = state.infos, revision = revisions[instance()] }
+  end
   process.send_after(message.ms, process.self(), { op = "approve", from = from, approves = message.key })
   return gen_server.noreply
 end
@@ -160,9 +167,12 @@ local function hang(id)
   entry.ended = process.now()
 end
 
-local function start(id)
+---@param revision? integer|"broken"  an update's
+local function start(id, revision)
+  if revision == "broken" then return nil, "broken" end
   local child = here.plan.children[id]
-  local is_misplaced = child.requires and phub.node.labels().group ~= child.requires.group
+  local requires = plans.requires_of(here.plan, child, revision)
+  local is_misplaced = requires and phub.node.labels().group ~= requires.group
   if is_misplaced then here.note { kind = "misplaced", child = id } end
   if child.is_process then return start_process(id) end
   local trouble = not child.is_service and not here.plan.pace and here.trouble()
@@ -171,7 +181,7 @@ local function start(id)
   has_started[id] = true
   if trouble == "hang" and is_new_here then hang(id) end
   if type(trouble) == "number" then process.sleep(trouble) end
-  local pid, err = gen_server.start_link(child.converts and converting or server, id)
+  local pid, err = gen_server.start_link(child.converts and converting or server, { id = id, revision = revision })
   if child.start_waits_ms then process.sleep(child.start_waits_ms) end
   for _ = 1, child.start_retries and 6 or 0 do process.sleep(200) end
   return pid, err

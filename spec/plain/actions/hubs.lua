@@ -71,6 +71,18 @@ return {
     local limit = not may_await_commit(place) and ms or nil
     calls.make("phub.restart_child", limit, hub.id, pick(id, children.spec(hub, id)), { timeout = ms })
   end },
+  { name = "update", run = function()
+    local hub = program.hub()
+    local which = pick(program.any_id(hub), program.ids(), { tag = "s" }, { prefix = hub.id .. ":" })
+    local shutdown, note = pick(nil, 51, 2001), pick(nil, 1, 2)
+    local group = chance(0.5) and one(program.plan.groups) or nil
+    local function edit(child)
+      if child.spec.start[1] == "spec.plain.node.children" then children.require_group(hub, child.spec, group) end
+      child.spec.shutdown = shutdown or child.spec.shutdown
+      child.metadata.note = note
+    end
+    calls.make("phub.update_children", nil, hub.id, which, edit, { timeout = draw.ms(), max_down = pick(1, 3) })
+  end },
   { name = "migrate", run = function()
     local hub, ms = program.hub(), draw.ms()
     local node = pick(one(program.plan.names), nil)

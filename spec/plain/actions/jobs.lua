@@ -64,6 +64,16 @@ return {
     report.note("restarting", id)
     calls.make("phub.restart_child", nil, hub.id, id, { timeout = draw.ms() })
   end) },
+  { name = "update_job", weight = 2, run = with_job(function(hub, id) -- which must keep its state
+    local closing = draw.pick(1, 21, 301)
+    local group = not hub.is_guided and draw.pick(program.plan.groups[1], nil) or nil -- that of the first node
+    local function edit(child)
+      child.spec.requires = group and { group = group }
+      child.spec.start[3][1].group = group
+      child.spec.start[3][1].closing = closing
+    end
+    calls.make("phub.update_children", nil, hub.id, id, edit, { timeout = draw.ms() })
+  end) },
   { name = "migrate_job", run = with_job(migrate) },
   { name = "finish_moving_job", run = with_job(function(hub, id)
     phub.process.spawn(function()

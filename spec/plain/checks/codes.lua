@@ -19,6 +19,7 @@ local LISTS = {
   ["phub.tag_query"] = "timeout storage_failed",
   ["phub.metadata_query"] = "timeout storage_failed",
   ["phub.restart_child"] = "no_child invalid_child_spec invalid_placement timeout partitioned noconnection",
+  ["phub.update_children"] = LISTINGS .. " no_child invalid_child_spec invalid_placement busy",
   ["phub.migrate_child"] = "no_child node_not_found start_failed timeout incompatible_strategies partitioned " ..
     "invalid_placement",
   ["phub.drain"] = "incompatible_strategies no_target_nodes partitioned undrained",
@@ -67,14 +68,15 @@ local function is_refused_conversion(code, err)
   return code == "invalid_child_spec" and err.message:find("cannot become durable", 1, true) ~= nil
 end
 
--- Code may outlive the process in whose name it runs, and a rolling restart ends with that process.
+-- Code may outlive the process in whose name it runs, and a rolling change ends with that process.
 local function has_lost_caller(code, err)
   return code == "exit" and err.message:find("that has asked for this future has ended", 1, true) ~= nil
 end
 
 function codes.may_return(name, code, err)
   local list = LISTS[name] or ""
-  if name == "phub.restart_children" and has_lost_caller(code, err) then return true end
+  local is_rolling = name == "phub.restart_children" or name == "phub.update_children"
+  if is_rolling and has_lost_caller(code, err) then return true end
   if list == MESSAGES and is_refused_conversion(code, err) then return true end
   return list == ANY or code == "not_alive" or (" " .. list .. " "):find(" " .. code .. " ", 1, true) ~= nil
 end

@@ -16,7 +16,7 @@ local NEWS_MS = 400 -- for a change to reach all nodes, also through a slow cust
 
 ---@class plain.subject
 ---@field version integer  the argument of its spec
----@field metadata integer  the `version` in its metadata, which a restart keeps
+---@field metadata integer  the `version` in its metadata, which only an update changes
 ---@field altered_by integer  the number of a node
 ---@field mapping? table<string, true>  the nodes of a guided child
 ---@field places? string[]  the sorted nodes that have it; nil: the request may have chosen any

@@ -313,6 +313,34 @@ local function let_move(step, id, child)
   step.hooks.moves[id] = false
 end
 
+local FAILING_UPDATE_MS = 1500
+
+--- Gives the children of the step a new spec, new metadata, or a spec that cannot start.
+local function update(model, step)
+  local kind, version = pick("spec", "spec", "metadata", "failing"), model:new_spec("any").start[3][1].version
+  local function edit(child)
+    local subject = kind == "metadata" and child.metadata or child.spec.start[3][1]
+    subject.version = version
+    subject.fails = kind == "failing" or nil
+  end
+  local options = { timeout = kind == "failing" and FAILING_UPDATE_MS or 60000 }
+  local outcome = model:request(step.node, "phub.update_children", step.ids, edit, options)
+  local err = outcome.err or {}
+  step.hooks = { starts = {}, moves = {} }
+  for i, id in ipairs(step.ids) do
+    local child = model.children[id]
+    if not child then return model.expect("the error", { "no_child", id, i - 1 }, { err.code, err.id, err.changed }) end
+    local is_asked_again = model.hub.strategies.distribution.name == "custom_distribution"
+    if kind ~= "metadata" or is_asked_again or model:sleeps_in_database(id) then let_move(step, id, child) end
+    if kind == "failing" then
+      local seen = { err.code, err.id, err.reason, err.restored }
+      return model.expect("the error", { "timeout", id, "on purpose", true }, seen)
+    end
+    child[kind == "spec" and "version" or "metadata"] = version
+  end
+  model.expect("the result", { changed = #step.ids, unchanged = 0, down = {} }, outcome.value or err)
+end
+
 local function unpin(model, step)
   local id = step.ids[1]
   local outcome = model:request(step.node, "phub.migrate_child", id)
@@ -374,6 +402,7 @@ return {
   { name = "model_stop", weight = 1, run = stop },
   { name = "model_terminate", weight = 3, run = terminate },
   { name = "model_restart", weight = 3, run = restart },
+  { name = "model_update", weight = 3, run = update },
   { name = "model_migrate", weight = 4, run = migrate },
   { name = "model_unpin", weight = 1, run = unpin },
   { name = "model_drain", weight = 1, fits = is_free, run = drain },

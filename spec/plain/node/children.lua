@@ -136,10 +136,10 @@ end
 children.start_static = children.start
 
 --- A guided child could come to require what its absent nodes lack, and would rightly wait for ever.
-local function require_group(hub, spec, group)
+function children.require_group(hub, spec, group)
   if not group or hub.is_guided then return spec end
   spec.requires = { group = group }
-  spec.start[3][1] = spec.start[3][1] .. "@" .. group
+  spec.start[3][1] = spec.start[3][1]:match "^[^@]*" .. "@" .. group
   return spec
 end
 
@@ -156,14 +156,14 @@ function children.spec(hub, id, kind)
     spec.sleep_after = pick(1000, 2000, nil)
   end
   local groups = program.plan.groups
-  return require_group(hub, spec, groups[1] and chance(0.6) and draw.one(groups))
+  return children.require_group(hub, spec, groups[1] and chance(0.6) and draw.one(groups))
 end
 
 --- The same on all nodes.
 function children.static_spec(hub, id)
   local spec = { id = id, start = { MODULE, "start_static", { "server", true, true } } }
   spec.durable = hub.durable > 0.5 or nil
-  return require_group(hub, spec, program.plan.groups[1])
+  return children.require_group(hub, spec, program.plan.groups[1])
 end
 
 --- Adds a `child_mapping` to the start options if the hub needs one.

@@ -60,6 +60,7 @@ end
 
 function jobs.start(job, ...)
   marks.check(...)
+  if job.group and phub.node.labels().group ~= job.group then report.fail("%s lacks its labels", job.id) end
   local pid = job.is_server and assert(gen_server.start_link(server, job)) or process.spawn_link(run_plain, job)
   children.instances[pid] = true
   process.spawn(trace_end, job.id, pid)
