@@ -7,6 +7,7 @@ exclude_files = { "build" }
 files["spec"] = { std = "+busted" }
 files["examples/devices/devices_spec.lua"] = { std = "+busted" }
 files["examples/lobby/guess_spec.lua"] = { std = "+busted" }
+files["examples/pollers/pollers_spec.lua"] = { std = "+busted" }
 files["examples/shop/shop_spec.lua"] = { std = "+busted" }
 files[".luacheckrc"] = { std = "luacheckrc" }
 -- phub replaces these three (preemption passes through nested coroutines)

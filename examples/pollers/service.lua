@@ -1,0 +1,12 @@
+-- Polls many feeds for many tenants, each on its own group of nodes. In this directory:
+--
+--   phub run service.lua --name eu -n 2 --label group=eu &
+--   phub run service.lua --name us --label group=us --join eu1@127.0.0.1 &
+--   lua5.4 admin.lua add acme eu 100       100 pollers and an aggregator in the group eu
+--   lua5.4 admin.lua set_interval acme 200
+--   lua5.4 admin.lua move acme us
+--   lua5.4 admin.lua total acme
+--   lua5.4 admin.lua remove acme
+--
+-- The totals are in the memory of two nodes. To keep them through a full outage, give each node a directory in POLLERS_STORAGE.
+assert(require "phub".start_link { hub_id = "pollers", storage = os.getenv "POLLERS_STORAGE" or false })
