@@ -6,7 +6,13 @@
  * Under a quorum strategy, a state is copied again only once the quorum and a majority are back.
  *
  * When both sides of a partition have started a child, the start that stays must include the counts
- * of the other one, unless a node has reported that it has dropped a state. */
+ * of the other one, unless a node has reported that it has dropped a state.
+ *
+ * A loss is accepted only if a stop or an exit may have ended the start that acknowledged the
+ * count, or if its last replica crashes before it could be copied: before the cluster has
+ * converged, or within COPIED_MS of another fault or of a time without a quorum or majority. A
+ * leave counts as a crash before the cluster has converged, or if the hub lacks its quorum or
+ * majority throughout. A replica that its node was told to drop does not count. */
 #include "sim.h"
 
 enum { COPIED_MS = 3000 };

@@ -2,7 +2,10 @@
  * has left, while nodes join, leave and die. Nobody who enters may get an error, no lobby may run
  * by two starts, and none may be left.
  *
- * What a lobby knows is kept here, as if it had a database: so it goes on after a crash. */
+ * What a lobby knows is kept here, as if it had a database: so it goes on after a crash.
+ *
+ * A crash may lose a cast. It may also leave an empty lobby that last ran on that node, was
+ * started for that cast, or ran on both sides of a partition. */
 #include "sim.h"
 
 enum {

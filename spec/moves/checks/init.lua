@@ -1,4 +1,6 @@
 -- Judges a journal: each child must have behaved like one server that never moved.
+--
+-- A start that hangs on a new node must be abandoned.
 local endings = require "spec.moves.checks.endings"
 local finishers = require "spec.moves.checks.finishers"
 local History = require "spec.moves.checks.history"

@@ -1,4 +1,6 @@
 -- Timers fire once, not before they are due, and ahead of the messages that were sent clearly after that.
+--
+-- That is 100 ms after the due time, plus the state's time on the network.
 local timers = {}
 
 local ROUNDING_MS = 2

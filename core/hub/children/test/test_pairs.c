@@ -1,6 +1,20 @@
 /* skip: valgrind (takes minutes there; ASan runs it) */
 /* Plays the histories of pairs.h: a move with every pair of events at every pair of points.
- * doc/dev/testing.md has the rules, and the variables that choose the histories. */
+ * doc/dev/testing.md has the variables that choose the histories.
+ *
+ * Each event comes with a cast, which the child counts. Every history must keep these rules:
+ *  - A child that has finished or was stopped does not run again, and no other child disappears.
+ *  - Where a state is kept, it counts each cast once, unless a plain child has exited or was
+ *    restarted. A saved value stays.
+ *  - A child that saves never has two processes, apart from those of a hot move that has begun
+ *    before the first save.
+ *  - No instance takes over beside one that saves, unless that one has begun to save after its
+ *    handover, with a row that it holds in a database.
+ *  - No instance is killed before its `shutdown` has passed, unless it lacks the child's state or
+ *    its node must go.
+ *  - A restart of a running child is accepted within 5 s, and it then runs with the new spec.
+ *  - The child comes to rest on a node that is not drained. A drain that has kept it is
+ *    repeated. */
 #include <signal.h>
 #include <unistd.h>
 

@@ -1,6 +1,9 @@
 -- Probes the cluster at the end of a long fault. Where the promise lets some calls wait, wallets are judged one by one,
 -- since they wait for no other actor. A wallet that no node can reach has been down since the faults last changed, so its
 -- keys must not have aged. Nothing calls it earlier in the fault.
+--
+-- If two zones fail together, nothing is demanded of an actor that ran in one of them, because no interface shows its
+-- replica's node. A database that loses a fifth of its requests counts as down.
 local availability = { WALLETS = 6 }
 
 local LONG_MS, SETTLING_MS, RETRY_MS = 30000, 10000, 8000

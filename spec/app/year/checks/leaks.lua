@@ -1,4 +1,6 @@
 -- Deletes all actors. Once their keys have expired, no child, key, stored copy or process may be left.
+--
+-- A limiter may stay, because it ends only after days.
 local audit = require "spec.app.year.checks.audit"
 local json = require "phub.json"
 local losses = require "spec.app.year.checks.losses"

@@ -5,6 +5,8 @@
 --   <ID to B>, <ID from A>    a message between accounts, in the sender's log and in the target's
 --   <ID begun>, <ID ended>    work that has to end exactly once
 --   <ID impossible: WHY>      must never be committed
+--
+-- The earlier messages of a restored actor need not balance.
 
 ---@class year.ledger
 ---@field logs table<integer, string[]>  by account, the longest that a client has seen

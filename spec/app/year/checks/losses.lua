@@ -1,4 +1,8 @@
 -- What a loss beyond the promise can have touched: the children that the nodes name, and the events that use them.
+--
+-- An accepted loss excuses those actors and their earlier events. A lost task or other hidden child excuses the earlier
+-- events that may have one, since its id does not show its owner. If the nodes cannot name all children, as after the
+-- loss of a majority, all earlier events are excused. One disk always stays good.
 local losses = {}
 
 ---@class year.loss
