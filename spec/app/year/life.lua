@@ -1,4 +1,21 @@
 -- Plays a plan on simulated nodes, and ends it with the checks that need a quiet cluster.
+--
+-- A failure begins with the kind of its check. What must hold:
+--
+-- - safety: The promise of doc/guarantees.md. A key lasts for its lifetime, without the time in which no node could
+--   serve its actor. A task keeps its draws, and with a marker it has the effects of one version. A cancel reaches its
+--   task, and no later call or cast passes the fence. Readers and watchers see only commits. A wait has one outcome,
+--   which its owner has committed. A timer is due when its method's time says, and does not fire earlier. A cron time
+--   and a migration run once, and `joined` and `left` alternate. Nothing reports a loss while at most one zone has bad
+--   disks.
+-- - silence: Beyond that, `phub status` reports any loss until the operator accepts it, and no backup succeeds
+--   meanwhile. If the nodes name the lost children, these must explain all that has gone wrong.
+-- - progress: Where line 10 of the promise lets no call wait, all calls, reads, finds, backups and due work succeed
+--   within 90 s, plus 300 times the latency. Elsewhere single actors are probed: new ones, those that ran on the
+--   majority's side, and with PostgreSQL all whose rows work. A node that can call an actor can also read it. Timers
+--   are stored by the wall clock, so after a wrong clock they count as due only once the true time has caught up.
+-- - leak: Keys expire, also beside a dead node. A living actor stores nothing of its ended timers. At the end all
+--   actors are deleted, and no child, key, stored copy or process may stay.
 local aimed = require "spec.app.year.incidents.aimed"
 local audit = require "spec.app.year.checks.audit"
 local Event = require "spec.app.year.event"
