@@ -75,7 +75,7 @@ describe("README.md", function()
       -- package_spec compares these with the libraries that the module needs.
       "apt-get install lua5.4 libcurl4 libedit2 libglib2.0-0 libjansson4 libmicrohttpd12 " ..
         "libmimalloc2.0 libpq5 libsqlite3-0 \\",
-      "libssl3 libuv1 libwslay1 libxxhash0 libyajl2 ca-certificates tzdata libjs-dygraphs",
+      "libssl3 libuv1 libwslay1 libyajl2 ca-certificates tzdata libjs-dygraphs",
     }, commands(folders.read "doc/installation.md"))
   end)
 
