@@ -105,4 +105,15 @@ describe("readers behind a gateway", function()
     local reply = cluster[1]:request { path = "/gate/a/pass", user = { sub = "ann" } }
     assert.same({ 503, "timeout" }, { reply.status, reply.json.error.code })
   end)
+
+  it("leave nothing to the next call of a WebSocket when they are killed at the timeout", function()
+    local file = folders.new() .. "/gate.lua"
+    folders.write(file, APP)
+    local node = gateway.run { app = file, secret = gateway.SECRET, gateway = "timeout = 1000" }
+    local client = websocket.open(node, "ann")
+    local answer = client:send({ id = 1, call = "gate/a/pass" }, { call = "gate/a/open" }):next()
+    assert.same({ 1, 503, "timeout" }, { answer.id, answer.status, answer.error.code })
+    client.id = 1
+    eventually(function() return client:ask { call = "gate/a/pass" }.status == nil end, gateway.MS)
+  end)
 end)

@@ -55,6 +55,9 @@ function passive.perform(fn, timeout)
   return result and result[1]
 end
 
+-- Also after a kill: the owner's <close> variables run next, and a process that they spawn would inherit the interception.
+local INTERCEPTION = setmetatable({}, { __close = function() core.once_intercept(false) end })
+
 --- xpcall for a program's code inside one of these two. A call, a send or a request raises an error. `pairs`, `next` and
 --- `table.sort` work as in a callback, so that the result does not depend on the node.
 ---@param reader table  the subject of the context
@@ -65,9 +68,9 @@ end
 function passive.call(reader, fn, handler, ...)
   local _ <close> = contexts.enter { kind = "reader", subject = reader }
   core.once_begin_reader()
+  local _ <close> = INTERCEPTION
   core.once_intercept(true)
   local ok, result = xpcall(fn, handler, ...)
-  core.once_intercept(false)
   return ok, result
 end
 
