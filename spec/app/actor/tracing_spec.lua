@@ -207,6 +207,12 @@ describe("a trace", function()
     assert.truthy(scene.cluster:log():find("trace_id=" .. reader.traceId .. " hub actors: child stock:1 has failed"))
   end)
 
+  it("has the request whose reader is killed at the timeout", function()
+    local scene <close> = start(1)
+    assert.equal(503, scene:post "/stock/1/hang".status)
+    assert.equal(503, scene:span "POST /stock/{name}/hang".attributes["http.response.status_code"])
+  end)
+
   it("shows a suspension at once, and then only the attempt that completes the method", function()
     local scene <close> = start(1)
     scene.cluster[1]:run(function() _G.is_broken = true end)

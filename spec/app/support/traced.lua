@@ -6,11 +6,12 @@ local process = require "phub.process"
 
 local function allow() return true end
 
-local Stock = actor("stock", { state = { taken = 0 }, reads = { "peek", "fail_to_peek" }, public = { peek = "" },
-  allow = allow })
+local Stock = actor("stock", { state = { taken = 0 }, reads = { "peek", "fail_to_peek", "hang" },
+  public = { peek = "", hang = "" }, allow = allow })
 function Stock:take() self.taken = self.taken + 1 end
 function Stock:peek() return self.taken end
 function Stock.fail_to_peek() error "no luck" end
+function Stock.hang() process.sleep(60000) end
 
 local Mail = actor("mail", {})
 function Mail:send(url) self.task = actor.task("deliver", url) end

@@ -68,6 +68,12 @@ local function finish(span, request, reply)
   exporter.add(spans.finish(span, name .. route.suffix, otlp.SERVER, attributes, error_type))
 end
 
+-- The watchdog may kill the request's process, and then the router does not return.
+local Pending = { __close = function(self)
+  local reply = self.reply or self.request.overdue
+  if reply and self.span.is_sampled then finish(self.span, self.request, reply) end
+end }
+
 --- Calls the router inside a span.
 ---@param route fun(request: phub.gateway.request, config: phub.gateway.config): phub.gateway.response
 ---@param request phub.gateway.request
@@ -79,9 +85,9 @@ function tracing.answer(route, request, config)
     states and table.concat(states, ",") or request.headers.tracestate)
   local span = spans.begin(parent, true)
   local _ <close> = once.enter_origin(nil, nil, spans.context(span))
-  local reply = route(request, config)
-  if span.is_sampled then finish(span, request, reply) end
-  return reply
+  local pending <close> = setmetatable({ span = span, request = request }, Pending)
+  pending.reply = route(request, config)
+  return pending.reply
 end
 
 return tracing
