@@ -261,3 +261,24 @@ it("a crash changes no graph of tables that steps and the method edit in turn (s
   s:crash()
   for i = 1, METHODS do assert.equal(assert(s:state("q" .. i)).log, s:state("p" .. i).log) end
 end)
+
+it("a slow step does not hold what the step of another actor has reached", function()
+  local s <close> = stage.new { script = function(_, is_slow)
+    local own = {}
+    if not is_slow then
+      for i = 1, 100 do own[i] = {} end
+      _G.reached = setmetatable({ own[100] }, { __mode = "v" })
+    end
+    actor.step("work", function() process.sleep(is_slow and 5000 or 0) return #own end)
+  end }
+  s.node:run(function()
+    collectgarbage "stop"
+    actor "puppet" "q":act("script", false)
+    actor "puppet"("p", { cast = true }):act("script", true)
+    process.sleep(1000)
+    collectgarbage "restart"
+    collectgarbage()
+    collectgarbage()
+  end)
+  assert.is_true(s.node:run(function() return _G.reached[1] == nil end))
+end)

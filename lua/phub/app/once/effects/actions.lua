@@ -258,7 +258,7 @@ local function watch(self, run, fn)
   local snapshot = snapshots.take(self, fn)
   return function(outcome)
     local err = patches.record(self, snapshot, outcome)
-    snapshots.release(snapshot)
+    snapshots.release(self, snapshot)
     return err
   end
 end

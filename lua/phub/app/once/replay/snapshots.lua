@@ -35,8 +35,10 @@ local next = core.unordered_next
 ---@field value any
 ---@field old any  of a table
 
--- The next step usually reaches as many tables as the last one, so it takes over that memory.
-local spare = setmetatable({}, { __mode = "v" })
+-- A child's next step usually reaches as many tables as its last one, so it takes over that memory. The steps of other
+-- children must not: each slow one would hold a large copy, and the objects in it.
+---@type table<phub.once.instance, phub.core.snapshot>
+local spares = setmetatable({}, { __mode = "kv" })
 
 -- The state and the rows count whole, even if a module refers to them.
 ---@param self phub.once.instance
@@ -75,9 +77,9 @@ end
 ---@return phub.once.snapshot
 function snapshots.take(self, fn)
   local of_modules = module_values.current(self)
-  local snapshot = { fn = fn, roots = {}, copy = spare[1] or core.snapshot_new(), last_saved = 0, closures = {},
+  local snapshot = { fn = fn, roots = {}, copy = spares[self] or core.snapshot_new(), last_saved = 0, closures = {},
     variables = {}, opaque = module_values.opaque }
-  spare[1] = nil
+  spares[self] = nil
   add_saved(self, snapshot)
   -- A server with prepare_handover_state may have secrets in the part of its state that it does not save.
   snapshot.unread = self.state
@@ -106,10 +108,11 @@ function snapshots.changes(snapshot)
   return list
 end
 
+---@param self phub.once.instance
 ---@param snapshot phub.once.snapshot  that is not used again
-function snapshots.release(snapshot)
+function snapshots.release(self, snapshot)
   snapshot.copy:clear()
-  spare[1] = snapshot.copy
+  spares[self] = snapshot.copy
 end
 
 return snapshots
