@@ -28,7 +28,8 @@ describe("the module of an exactly_once server", function()
     assert.is_true(c:call("a", "finish"))
     local asked = c[1]:run(function() return once.node.asked end)
     assert.is_true(asked.prepare_handover_state)
-    for _, name in ipairs { "prepare_handover_state", "alter_handover_state", "state_version", "migrate_state" } do
+    for _, name in ipairs { "prepare_handover_state", "alter_handover_state", "state_version", "migrate_state",
+      "callback_timeout" } do
       asked[name] = nil
     end
     assert.same({}, asked)
