@@ -43,6 +43,26 @@ describe("an update stops at a child that cannot start, which gets its spec, met
   end
 end)
 
+describe("an update leaves a child that cannot hand its state over as it is,", function()
+  for i = 1, 3 do
+    for _, request in ipairs { { withholds = true }, { ms = 150000 } } do
+      it(("with %s, if it %s"):format(SETTINGS[i].name, request.ms and "is stuck" or "fails to"), function()
+        local cluster <close> = feeds.cluster(SETTINGS[i].configure)
+        on(cluster[1], "start_all", 1)
+        on(cluster[2], "begin", "call", "f1", request)
+        cluster:sleep(100)
+        local _, err = on(cluster[1], "set_version", "f1", 2, { timeout = 90000 })
+        assert.same({ "timeout", true }, { err.code, err.restored })
+        cluster:sleep(100000)
+        assert.same({ 1 }, on(cluster[1], "versions", 1))
+        on(cluster[1], "call", "f1", { withholds = false })
+        assert(on(cluster[1], "set_version", "f1", 2))
+        assert.same({ 2 }, on(cluster[1], "versions", 1))
+      end)
+    end
+  end
+end)
+
 describe("an update", function()
   it("is undone before a state that the new instances refuse is dropped", function()
     local cluster <close> = feeds.cluster()

@@ -23,12 +23,16 @@ end
 
 function server.handle_call(state, request)
   if request.stays ~= nil then process.stay(request.stays) end
+  if request.withholds ~= nil then state.withholds = request.withholds end
   if request.ms then process.sleep(request.ms) end
   state.count = state.count + (request.items or 0)
   return { count = state.count, version = state.version, node = phub.node.self() }
 end
 
-function server.prepare_handover_state(state) return state.count end
+function server.prepare_handover_state(state)
+  assert(not state.withholds, "not now")
+  return state.count
+end
 
 function server.alter_handover_state(state, count)
   assert(state.version ~= "refuses", "no such state")

@@ -77,6 +77,7 @@ typedef struct ph_move {
   uint64_t said;     /* the flush that tells the new place its last word */
   ph_fence fence;    /* before TAKEN is sent; AWAITS_PREPARED: has the peer received the state? */
   ph_state_version version; /* of the state, since it was last given to a process */
+  bool serves_update;       /* a merge that can be undone, and so never costs the state */
   uint8_t tries;
   uint8_t refusals;     /* by new places, since this node began to leave */
   bool is_reported;     /* the state counts as lost */

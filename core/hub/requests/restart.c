@@ -98,6 +98,8 @@ static void replace(ph_hub *h, ph_child *c) {
   if (ph__has_unsaved_state(h, c) && !stands_by) {
     ph_member *to = ph__move_waits(h, c) ? NULL : successor(h, c);
     if (to) ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, to);
+    /* Nobody undoes a spec that the instance has missed behind a partition. */
+    if (to && ph__move_of(c)) ph__move_of(c)->serves_update = !c->row->live->is_late;
     return;
   }
   if (defers_restart(h, c)) return;
