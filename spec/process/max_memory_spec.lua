@@ -184,6 +184,25 @@ describe("above max_memory", function()
     assert.equal("no_memory", select(2, cluster.call("a", "double")).reason)
     assert.equal(1, cluster.logged "%(child a of hub h%) crashed: not enough memory")
   end)
+
+  it("a smaller block is refused if it takes the node past 125 % of the limit, unless garbage does", function()
+    local cluster <close> = start(function(code)
+      function code.join() return #(_G.half .. _G.half) end
+    end)
+    cluster[1]:run(function()
+      collectgarbage()
+      collectgarbage "stop"
+      _G.half = _G.code.page():rep(6 * 16)
+      _G.code.pages((LIMIT - MIB - math.floor(collectgarbage "count" * 1024)) // MIB)
+    end)
+    assert.is_number(cluster.call("a", "join"))
+    cluster[1]:run(function()
+      collectgarbage()
+      _G.ballast = _G.code.pages((LIMIT - MIB - math.floor(collectgarbage "count" * 1024)) // MIB)
+    end)
+    local reply, err = cluster.call("a", "join")
+    assert.same({ nil, "no_memory" }, { reply, err and err.reason })
+  end)
 end)
 
 local INNOCENT = {

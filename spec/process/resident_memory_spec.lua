@@ -83,6 +83,32 @@ describe("a node with max_memory", function()
     assert.matches("^true\t1\t", (output_of(CHURN:format "200, 400, 600, 800, 1000", { args = { "incremental" } })))
   end)
 
+  it("needs no full collection for short-lived garbage while it is almost full", function()
+    assert.equal("true\tfalse\n", (output_of [[
+      collectgarbage "generational"
+      ballast = {}
+      while phub.metrics().memory_bytes < 0.9 * LIMIT do ballast[#ballast + 1] = KILOBYTE:rep(100) collectgarbage() end
+      local weak = setmetatable({ ballast }, { __mode = "v" })
+      collectgarbage()
+      collectgarbage "step"
+      ballast = nil -- only a full collection frees it
+      play(function() for i = 1, LIMIT // #KILOBYTE do local _ = KILOBYTE .. i end end)
+      print(weak[1] ~= nil, has_problem())
+    ]]))
+  end)
+
+  it("keeps checking while a leak is still too small to be blamed", function()
+    assert.equal("false\ttrue\n", (output_of [[
+      ballast = {}
+      while phub.metrics().memory_bytes < 0.95 * LIMIT do
+        for _ = 1, 5000 do ballast = { ballast } end
+      end
+      print(play(function(state)
+        while heap() < 2 * LIMIT do state[#state + 1] = KILOBYTE .. #state end
+      end), peak() < 1.6 or peak())
+    ]]))
+  end)
+
   it("does not keep collecting while it stays above", function()
     local out, log = output_of [[
       ballast = {}

@@ -15,7 +15,8 @@ enum {
   SLOTS = 8,        /* of the stack, for each level of the recursion */
   FRAMES = 10000,   /* of a coroutine. Finding one takes as many steps as there are above it */
 
-  STRING = 25, /* bytes of each object beside its content */
+  STRING = 48, /* bytes of each object beside its content. A string's include its slot in the table
+                  of short strings and the allocator's rounding, which can double a short one */
   USERDATA = 40,
   TABLE = 56,
   CLOSURE = 32,

@@ -1,7 +1,7 @@
 /* The node's option max_memory.
  *
  * Resident memory is read after each 1/64 of the limit that Lua allocates, and once a second while
- * the event loop has work. The allocator can do nothing about it, so it only makes the running
+ * the event loop has work. The allocator must not collect, so it only makes the running
  * process give way, and the event loop checks. A process that cannot yield is checked in its hook.
  *
  * A check collects, returns free memory, and then looks for a child to blame. It stalls the node,
@@ -15,7 +15,7 @@
 #include "process/reclaim.h"
 
 enum { MIB = 1 << 20, SAMPLE_MS = 1000 };
-enum { READINGS = 64, CRASH_MARGIN = 32 }; /* parts of the limit */
+enum { READINGS = 64, CRASH_MARGIN = 32, LARGE_BLOCK = 16 }; /* parts of the limit */
 enum { REQUESTS = 3 };     /* after so many, the check no longer waits for the process to yield */
 enum { ENDING_MS = 1000 }; /* for which a child that has crashed may keep its data */
 enum { RECHECK_MS = 10000, RECHECK_PER_CHECK = 100 }; /* their sum */
@@ -34,6 +34,7 @@ struct lph_memory_limit {
   verdict last;
   bool is_checking;
   int requests;        /* of the allocator, since the last check */
+  size_t heap_left;    /* Lua's data after the last check */
   size_t crash_heap;   /* CHILD_CRASHED: Lua's live data at that moment, and a margin */
   size_t mark;         /* more resident memory is a reason to check, ... */
   uint64_t pause_end;  /* ... but not before this time, ns */
@@ -54,10 +55,10 @@ static size_t resident(const lph_ctx *ctx) {
 
 /* ---- The check ---- */
 
-/* True if that has been enough. */
-static bool collect(const lph_memory_limit *limit, lua_State *L) {
+/* True if that has been enough. In the generational mode, a step collects the young objects. */
+static bool collect(const lph_memory_limit *limit, lua_State *L, bool is_full) {
   long delay = lph_memory_trim_begin();
-  lua_gc(L, LUA_GCCOLLECT);
+  if (is_full) lua_gc(L, LUA_GCCOLLECT);
   if (lua_gc(L, LUA_GCISRUNNING) == 1) lua_gc(L, LUA_GCSTEP, (size_t)0); /* see process/reclaim.c */
   if (!limit->ctx->simulated) lph_memory_trim();
   lph_memory_trim_end(delay);
@@ -110,13 +111,15 @@ static bool awaits_ending(const lph_memory_limit *limit) {
   return heap(limit->ctx) <= limit->crash_heap;
 }
 
-/* Sets limit->last. An object with a finalizer is freed by the second collection. */
+/* Sets limit->last. A node that is almost full reaches the limit before each of Lua's own minor
+ * collections, so the first round must be as cheap as those. An object with a finalizer is freed by
+ * the second full collection. */
 static int judge(lua_State *L) {
   lph_memory_limit *limit = lua_touserdata(L, 1);
   lph_ctx *ctx = limit->ctx;
   bool is_reported = limit->last == EXCEEDED;
-  for (int round = 0; round < 2; round++) {
-    if (!collect(limit, L)) continue;
+  for (int round = 0; round < 3; round++) {
+    if (!collect(limit, L, round > 0)) continue;
     limit->last = WITHIN;
     return 0;
   }
@@ -129,7 +132,8 @@ static int judge(lua_State *L) {
   return 0;
 }
 
-/* Checks that keep finding nobody to blame take at most a tenth of the time. */
+/* Checks that keep finding nobody to blame take at most a tenth of the time. But there is no pause
+ * while Lua's live data grow, because a leak may be about to become large enough for the blame. */
 static void check(lph_memory_limit *limit) {
   lph_ctx *ctx = limit->ctx;
   verdict before = limit->last;
@@ -139,6 +143,8 @@ static void check(lph_memory_limit *limit) {
   limit->is_checking = false;
   uint64_t now = ph_now(ctx->env), took = now - began;
   size_t left = resident(ctx);
+  bool has_grown = heap(ctx) > limit->heap_left + limit->bytes / CRASH_MARGIN;
+  limit->heap_left = heap(ctx);
   limit->mark = left + left / 8;
   limit->pause_end = 0;
   switch (limit->last) {
@@ -149,7 +155,7 @@ static void check(lph_memory_limit *limit) {
     limit->mark = left + limit->bytes / CRASH_MARGIN;
     break;
   case EXCEEDED:
-    if (before == EXCEEDED) limit->pause_end = now + took * PAUSE_PER_CHECK;
+    if (before == EXCEEDED && !has_grown) limit->pause_end = now + took * PAUSE_PER_CHECK;
     break;
   }
   if (limit->last != CHILD_CRASHED)
@@ -174,14 +180,32 @@ static void check_if_due(lph_ctx *ctx, bool is_in_hook) {
   ctx->memory_due = ph_due(ctx->env, SAMPLE_MS);
 }
 
-/* lph_alloc_meter.allows. For a block of over half the limit, a check would come too late. */
+/* True if a check would come too late for that block. The kernel ends a node at five quarters of
+ * the default limit. A node that is past that mark already must have more room. */
+static bool is_too_large(const lph_memory_limit *limit, size_t growth) {
+  if (growth <= limit->bytes / LARGE_BLOCK) return false;
+  size_t bytes = resident(limit->ctx), fatal = limit->bytes + limit->bytes / 4;
+  if (growth > limit->bytes / 2) return bytes + growth > limit->bytes;
+  return bytes <= fatal && bytes + growth > fatal;
+}
+
+/* Lua answers a refusal with a collection, and asks again. The garbage is still resident then. */
+static bool refuses(const lph_memory_limit *limit, size_t growth) {
+  if (!is_too_large(limit, growth)) return false;
+  if (limit->ctx->simulated) return true;
+  long delay = lph_memory_trim_begin();
+  lph_memory_trim();
+  lph_memory_trim_end(delay);
+  return is_too_large(limit, growth);
+}
+
+/* lph_alloc_meter.allows */
 static bool allows(lph_alloc_meter *meter, size_t growth) {
   lph_memory_limit *limit = PH_CONTAINER(meter, lph_memory_limit, meter);
   meter->credit = (ptrdiff_t)(limit->bytes / READINGS);
   if (limit->is_checking) return true;
-  size_t bytes = resident(limit->ctx) + growth;
-  if (growth > limit->bytes / 2 && bytes > limit->bytes) return false;
-  if (!is_due(limit, bytes)) return true;
+  if (refuses(limit, growth)) return false;
+  if (!is_due(limit, resident(limit->ctx) + growth)) return true;
   if (limit->requests < REQUESTS) limit->requests++;
   limit->ctx->memory_due = 0;
   lph_interrupt(limit->ctx);
