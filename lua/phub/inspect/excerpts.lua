@@ -1,29 +1,39 @@
 -- Shortens a program's values for `phub tail` and for histories.
+--
+-- A shortened value is a string in which "..." stands for the rest. A whole string may look the same, so a flag goes
+-- with it.
 local core = require "phub.core"
+local utf8_prefix = require "phub.internal.utf8_prefix"
+local value_text = require "phub.internal.value_text"
 
 local excerpts = {}
+
+--- What a string lacks. "table": the excerpt is a part of a table's text. "nothing": it is the whole text of a value
+--- that has no small copy. Histories store these names.
+---@alias phub.excerpt.cut "start"|"end"|"both"|"table"|"nothing"
 
 local VALUE_BYTES, NAME_BYTES = 100, 300
 local MAX_DEPTH = 16 -- of a copy, which records and messages nest further
 local CONTEXT_BYTES = 20 -- before the first difference of two strings
-local MAX_DIFFERENCES = 20 -- of two tables: more than VALUE_BYTES can hold, so their text ends with "..."
+local MARK = "..."
 
 local next = core.unordered_next
 
-local function cut(text, bytes)
-  if #text <= bytes then return text end
-  return text:sub(1, bytes):gsub("[\xC0-\xFF][\x80-\xBF]*$", "") .. "..."
-end
+local function cut(text, bytes) return #text <= bytes and text or utf8_prefix(text, bytes) .. MARK end
 
---- A name, such as that of a sender.
+--- A name, such as that of a sender, or the text of an error.
 ---@param text string
 ---@return string
 function excerpts.name(text) return cut(text, NAME_BYTES) end
 
---- The beginning of a value's text.
----@param value any
----@return string
-function excerpts.text(value) return cut(core.text(value), VALUE_BYTES) end
+---@param text string
+---@param from integer
+---@return string, phub.excerpt.cut?
+local function part_of(text, from)
+  local has_rest = #text - from >= VALUE_BYTES
+  if from == 1 then return cut(text, VALUE_BYTES), has_rest and "end" or nil end
+  return MARK .. cut(text:sub(from, from + VALUE_BYTES), VALUE_BYTES), has_rest and "both" or "start"
+end
 
 local function is_shallow(value, depth)
   if type(value) ~= "table" then return true end
@@ -33,100 +43,136 @@ local function is_shallow(value, depth)
   return true
 end
 
---- A copy of a small value. A larger one becomes the beginning of its text, followed by "...".
----@param value any
----@return any
-function excerpts.value(value)
-  local kind = type(value)
-  if kind == "string" then return cut(value, VALUE_BYTES) end
-  if kind == "number" or kind == "boolean" or value == nil then return value end
+---@return any  nil if the value is large, or cannot be sent
+local function small_copy(value)
   local packed = core.once_pack(value, "value")
-  if packed and #packed <= VALUE_BYTES and is_shallow(value, MAX_DEPTH) then return core.once_unpack(packed) end
-  return excerpts.text(value)
+  if packed and #packed <= VALUE_BYTES and is_shallow(value, MAX_DEPTH) then return (core.once_unpack(packed)) end
 end
 
---- True for a result of excerpts.value or excerpts.change that omits something. Histories store no flag for that, so
---- a rare whole string looks the same.
+--- A copy of a small value, or the beginning of a larger one.
+---@param value any
+---@return any
+---@return phub.excerpt.cut?
+function excerpts.value(value)
+  local kind = type(value)
+  if kind == "string" then return part_of(value, 1) end
+  if kind == "number" or kind == "boolean" or value == nil then return value end
+  local copy = small_copy(value)
+  if copy then return copy end
+  local text, is_cut = value_text.short(value, VALUE_BYTES)
+  return text, is_cut and "table" or "nothing"
+end
+
+--- The reason of a refusal is a value of the program. That of any other outcome is an error, and becomes its text.
+---@param line phub.tail.line
+---@param reason any
+function excerpts.set_reason(line, reason)
+  if line.outcome == "refused" then
+    line.reason, line.reason_cut = excerpts.value(reason)
+  elseif reason ~= nil then
+    line.reason = excerpts.name(core.text(reason))
+  end
+end
+
+--- A result of excerpts.value or excerpts.change in the form of value_text, where "..." stands outside the quotes.
 ---@param excerpt any
----@return boolean
-function excerpts.is_cut(excerpt)
-  if type(excerpt) ~= "string" then return false end
-  local lacks_end = #excerpt >= VALUE_BYTES - 1 and excerpt:sub(-3) == "..."
-  local lacks_start = #excerpt > CONTEXT_BYTES and excerpt:sub(1, 3) == "..."
-  local lacks_fields = excerpt:find "^{.*%.%.%." ~= nil
-  return lacks_end or lacks_start or lacks_fields
+---@param lack? phub.excerpt.cut|false
+---@return string
+function excerpts.text(excerpt, lack)
+  if lack == "table" or lack == "nothing" then return excerpt end
+  local before = (lack == "start" or lack == "both") and MARK or ""
+  local after = (lack == "end" or lack == "both") and MARK or ""
+  if lack then excerpt = excerpt:sub(#before + 1, -#after - 1) end
+  return before .. value_text.short(excerpt, math.huge) .. after
 end
 
 -- ---- Changes
 
--- Of two long strings, the parts from just before their first difference.
-local function from_difference(old, new)
-  if type(old) ~= "string" or type(new) ~= "string" or math.max(#old, #new) <= VALUE_BYTES then return old, new end
+--- Unlike `==`, tells 3 from 3.0 and 0.0 from -0.0, and takes NaN for NaN.
+---@param old any
+---@param new any
+---@return boolean
+function excerpts.is_same(old, new)
+  if old ~= new then return old ~= old and new ~= new end
+  return math.type(old) == math.type(new) and (old ~= 0 or 1 / old == 1 / new)
+end
+
+-- Where the parts of two long strings begin: just before their first difference.
+local function find_start(old, new)
+  if math.max(#old, #new) <= VALUE_BYTES then return 1 end
   local same, most = 0, math.min(#old, #new)
   while same < most do
     local middle = (same + most + 1) // 2
     if old:sub(same + 1, middle) == new:sub(same + 1, middle) then same = middle else most = middle - 1 end
   end
-  if same <= 2 * CONTEXT_BYTES then return old, new end
+  if same <= 2 * CONTEXT_BYTES then return 1 end
   local from = same - CONTEXT_BYTES + 1
-  from = from - #old:sub(from - 3, from):match "[\x80-\xBF]*$" -- the beginning of a character
-  return "..." .. old:sub(from, from + VALUE_BYTES), "..." .. new:sub(from, from + VALUE_BYTES)
-end
-
-local function show(value)
-  if value == nil then return "nil" end
-  return type(value) == "string" and core.whole_text(cut(value, VALUE_BYTES)) or core.text(value)
+  return from - #old:sub(from - 3, from):match "[\x80-\xBF]*$" -- the beginning of a character
 end
 
 local function path_text(path)
   local steps = {}
   for i, key in ipairs(path) do
     local is_word = type(key) == "string" and key:find "^[%a_][%w_]*$"
-    steps[i] = is_word and (i > 1 and "." or "") .. key or "[" .. show(key) .. "]"
+    steps[i] = is_word and (i > 1 and "." or "") .. key or "[" .. value_text.short(key, VALUE_BYTES) .. "]"
   end
   return table.concat(steps)
 end
 
--- Adds "PATH = VALUE" to `olds` and `news` for the first places at which the values differ.
-local function find_differences(old, new, path, olds, news)
+local function item_text(item, other)
+  if item == nil then return "nil" end
+  if type(item) == "string" and type(other) == "string" then
+    return excerpts.text(part_of(item, find_start(item, other)))
+  end
+  return (value_text.short(item, VALUE_BYTES))
+end
+
+-- Adds ", PATH = VALUE" to `texts.old` and `texts.new` for the first places at which the values differ.
+local function find_differences(old, new, path, texts)
   if type(old) ~= "table" or type(new) ~= "table" then
-    if old ~= old and new ~= new then return end
-    local place = path_text(path) .. " = "
-    old, new = from_difference(old, new)
-    olds[#olds + 1], news[#news + 1] = place .. show(old), place .. show(new)
+    local place = (", %s = "):format(path_text(path))
+    texts.old = texts.old .. place .. item_text(old, new)
+    texts.new = texts.new .. place .. item_text(new, old)
     return
   end
   local function visit(key)
-    if #olds >= MAX_DIFFERENCES then return end
+    if #texts.old > VALUE_BYTES and #texts.new > VALUE_BYTES then return end
     path[#path + 1] = key
-    find_differences(rawget(old, key), rawget(new, key), path, olds, news)
+    find_differences(rawget(old, key), rawget(new, key), path, texts)
     path[#path] = nil
   end
   for key, item in next, old do
-    if item ~= rawget(new, key) then visit(key) end
+    if not excerpts.is_same(item, rawget(new, key)) then visit(key) end
   end
   for key in next, new do
     if rawget(old, key) == nil then visit(key) end
   end
 end
 
-local function partial_table(parts) return cut("{..., " .. table.concat(parts, ", ") .. "}", VALUE_BYTES) end
+local function partial_table(text) return cut("{" .. MARK .. text .. "}", VALUE_BYTES) end
 
 --- As excerpts.value for both, but large strings and tables are shortened to where they differ.
 ---@param old any
 ---@param new any  both can be saved
 ---@return any old
 ---@return any new
+---@return phub.excerpt.cut? old_cut
+---@return phub.excerpt.cut? new_cut
 function excerpts.change(old, new)
-  old, new = from_difference(old, new)
-  local short_old, short_new = excerpts.value(old), excerpts.value(new)
-  if type(old) ~= "table" or type(new) ~= "table" or type(short_old) == "table" and type(short_new) == "table" then
-    return short_old, short_new
+  local shorten, from = excerpts.value, nil
+  if type(old) == "string" and type(new) == "string" then
+    shorten, from = part_of, find_start(old, new)
+  elseif type(old) == "table" and type(new) == "table" then
+    local old_copy = small_copy(old)
+    local new_copy = old_copy and small_copy(new)
+    if new_copy then return old_copy, new_copy end
+    local texts = { old = "", new = "" }
+    find_differences(old, new, {}, texts)
+    if texts.old ~= "" then return partial_table(texts.old), partial_table(texts.new), "table", "table" end
   end
-  local olds, news = {}, {}
-  find_differences(old, new, {}, olds, news)
-  if not olds[1] then return short_old, short_new end
-  return partial_table(olds), partial_table(news)
+  local short_old, old_cut = shorten(old, from)
+  local short_new, new_cut = shorten(new, from)
+  return short_old, short_new, old_cut, new_cut
 end
 
 return excerpts

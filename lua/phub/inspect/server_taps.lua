@@ -22,6 +22,7 @@ local attached = {} ---@type phub.tail.tap[]  replaced, never changed, because a
 ---@field line table  the fields that are known at its beginning
 ---@field began_at number
 ---@field message? any  shortened, if some tap shows it
+---@field message_cut? phub.excerpt.cut
 ---@field has_args boolean
 ---@field is_over? true
 local Callback = {}
@@ -50,7 +51,7 @@ local function begin(message, name, sender)
     end
   end
   if not self.taps[1] then return nil end
-  if self.has_args then self.message = excerpts.value(message) end -- the callback may change it
+  if self.has_args then self.message, self.message_cut = excerpts.value(message) end -- the callback may change it
   self.line = { actor = view.id or view.names[1] or core.text(pid), hub = view.hub,
     method = name or activity.callback(view),
     sender = excerpts.name(sender or view.request and mailboxes.sender(view.request) or "-") }
@@ -68,10 +69,11 @@ function Callback:finish(outcome, reason, reply)
     tap:add(function()
       local line = { is_server = true, actor = known.actor, hub = known.hub, method = known.method,
         sender = known.sender, outcome = outcome, ms = ms }
-      if reason ~= nil then line.reason = excerpts.name(core.text(reason)) end
+      excerpts.set_reason(line, reason)
       if tap.filter.has_args then
         line.args = { self.message }
-        line.result = excerpts.value(reply)
+        line.arg_cuts = self.message_cut and { self.message_cut }
+        line.result, line.result_cut = excerpts.value(reply)
       end
       return line
     end)

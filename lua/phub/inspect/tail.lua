@@ -32,10 +32,13 @@ local POLL_MS = 20
 ---@field sender string
 ---@field outcome string
 ---@field reason? any
+---@field reason_cut? phub.excerpt.cut
 ---@field ms number
 ---@field trace_id? string
 ---@field args? any[]  json.null stands for nil
+---@field arg_cuts? (phub.excerpt.cut|false)[]  for each argument, if some is shortened
 ---@field result? any
+---@field result_cut? phub.excerpt.cut
 
 ---@class phub.tail.cursor  what a reader has got of one tap
 ---@field tap integer

@@ -65,8 +65,21 @@ describe("the history of an actor", function()
     call(cluster[1], "account:a", "fail")
     assert.same({ balance = { old = 0, new = 1 } }, set("balance", 1).changes)
     assert.equal(set("x", 0 / 0).number, set("x", 0 / 0).number)
-    assert.same({ ["[7]"] = { new = ("é"):rep(49) .. "..." } }, set(7, ("é"):rep(1000)).changes)
-    assert.equal('{"' .. ("x"):rep(98) .. "...", set("list", { ("x"):rep(1000) }).changes.list.new)
+    assert.same({ ["[7]"] = { new = ("é"):rep(50) .. "...", new_cut = "end" } }, set(7, ("é"):rep(1000)).changes)
+    assert.same({ new = '["' .. ("x"):rep(98) .. "...", new_cut = "table" },
+      set("list", { ("x"):rep(1000) }).changes.list)
+    assert.same({ new = "...whole..." }, set("dots", "...whole...").changes.dots)
+  end)
+
+  it("tells integers from floats, and the two zeros apart, also inside a large table", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    local texts, long = {}, ("x"):rep(200)
+    for _, value in ipairs { 3, 3.0, 0.0, -0.0, { long, 3 }, { long, 3.0 } } do
+      call(cluster[1], "account:a", "set", "x", value)
+    end
+    for i, entry in ipairs(cluster:history "account:a") do texts[i] = tostring(entry.changes.x.new) end
+    assert.same({ "3", "3.0", "0.0", "-0.0" }, { table.unpack(texts, 1, 4) })
+    assert.equal("{..., [2] = 3.0}", texts[6])
   end)
 
   it("shows where a large value has changed", function()
@@ -84,7 +97,7 @@ describe("the history of an actor", function()
     assert.same({ "{..., [3] = nil}", '{..., [3] = "c"}' }, change({ long, 0 / 0 }, { long, 0 / 0, "c" }))
     assert.same({ '{..., ann["a b"] = 1}', '{..., ann["a b"] = nil}' },
       change({ long, ann = { ["a b"] = 1, c = {} } }, { long, ann = { c = {} } }))
-    assert.same({ ('{..., text = "%s"}'):format(kept), ('{..., text = "%s!"}'):format(kept) },
+    assert.same({ ('{..., text = ..."%s"}'):format(kept:sub(4)), ('{..., text = ..."%s!"}'):format(kept:sub(4)) },
       change({ text = long }, { text = long .. "!" }))
     local numbers = {}
     for i = 1, 1000 do numbers[i] = i end

@@ -82,7 +82,7 @@ describe("on three nodes,", function()
     local code, text = run(nodes[3], "history", "account:h")
     assert.same({ 0, [[
 1  T  add  user \x1b[2J\x0a\xe2\x80\xae  ok  balance: 0 -> 5
-2  T  set  command                       ok  name: nil -> "\x1b[2J\n\xe2\x80\xae"
+2  T  set  command                       ok  name: nil -> "\u001b[2J\n\u202e"
 3  T  add  route POST /hooks/{name}      ok  balance: 5 -> 3
 ]] }, { code, (text:gsub(TIME, "T")) })
     local entries = {}

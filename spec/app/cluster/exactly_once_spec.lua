@@ -36,7 +36,7 @@ describe("a suspended child", function()
       return http.request(("http://127.0.0.1:%d/metrics"):format(port)):match "\nphub_suspended_children (%d+)"
     end
     eventually(function() return metric() == "1" end, MS)
-    local JOURNAL = '1. a call to wallet with {"add", 1}: 1'
+    local JOURNAL = '1. a call to wallet with ["add",1]: 1'
     eventually(function()
       local ok, text = pcall(phub, 1, "why", "order")
       return ok and text:find(JOURNAL, 1, true), text

@@ -125,7 +125,7 @@ describe("a batch of casts", function()
     c:call("a", "send", { { "note", 1 }, { "picky", 2 }, { "note", 3 }, { "picky", 4 }, { "note", 5 } })
     c:sleep(8000)
     local status = c:why "a"
-    assert.same({ { 1 }, 4, '{"picky", 2}' }, { c:state "b".log, status.outbox, status.failing_casts[1].message })
+    assert.same({ { 1 }, 4, '["picky",2]' }, { c:state "b".log, status.outbox, status.failing_casts[1].message })
     assert.equal(status.failing_casts[1].attempts, c[3]:run(function() return once.node.attempts end))
     assert(c:abandon "a")
     c:sleep(50)

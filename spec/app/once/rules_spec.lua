@@ -257,7 +257,7 @@ describe("exactly_once", function()
     end)
     c:sleep(100000)
     local suspended = c:why "a".suspended or {}
-    assert.same({ 'handle_call with {"pay"}', '1. a call to b with {"add", 1}: 1' }, suspended.journal)
+    assert.same({ 'handle_call with ["pay"]', '1. a call to b with ["add",1]: 1' }, suspended.journal)
     assert.is_true(suspended.attempts > 3 and suspended.attempts < 10)
     assert.equal(1, c:logged "is suspended")
     c:set("fixed", true, 2)

@@ -6,6 +6,7 @@ local json = require "phub.inspect.json"
 local misses = require "phub.app.command.base.misses"
 local out = require "phub.command.base.print"
 local pages = require "phub.app.command.base.pages"
+local sorted_keys = require "phub.internal.sorted_keys"
 local spelling = require "phub.internal.spelling"
 
 local MOST_COLUMNS = 1000
@@ -57,6 +58,22 @@ local function print_table(rows, columns, is_csv)
   if not is_csv then return out.columns(lines) end
   for i, name in ipairs(lines[1]) do lines[1][i] = (i == 1 and csv.BOM or "") .. csv.heading(name) end
   for _, line in ipairs(lines) do out.line(table.concat(line, ",") .. "\r") end
+end
+
+-- A script would take a shortened value for the whole one, so only its name is printed.
+---@param row phub.find.row
+---@param select? string[]
+local function print_json(row, select)
+  local texts, members, left_out = fields.pick(pages.texts(row), select), {}, {}
+  for _, name in ipairs(sorted_keys(texts)) do
+    if texts[name].is_cut then
+      table.insert(left_out, name)
+    else
+      table.insert(members, json.string(name) .. ":" .. texts[name].text)
+    end
+  end
+  local rest = left_out[1] and ',"left_out":' .. json.encode(left_out) or ""
+  out.line(('{"name":%s,"fields":{%s}%s}'):format(json.string(row.name), table.concat(members, ","), rest))
 end
 
 -- Says which conditions are probably why nothing was found.
@@ -124,16 +141,12 @@ local function run(given, node)
   err = select(2, node:ask { "actor_version", given[1] })
   if err then return command.failed(err) end
   if given.count then return print_count(given, node, plan, seconds * 1000) end
+  plan.has_texts = given.json or nil
   local all, is_empty = {}, true
   local function take(rows)
     is_empty = is_empty and not rows[1]
     for _, row in ipairs(rows) do
-      if given.json then
-        local shown = json.object(fields.pick(row.fields, wanted.select))
-        out.line(('{"name":%s,"fields":%s}'):format(json.string(row.name), json.encode(shown)))
-      else
-        all[#all + 1] = row
-      end
+      if given.json then print_json(row, wanted.select) else all[#all + 1] = row end
     end
   end
   err = select(2, pages.read(node, plan, most, seconds * 1000, take))

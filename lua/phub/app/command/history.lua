@@ -10,7 +10,8 @@ local TIMEOUT_MS, ANSWER_MS = 10000, 5000
 local function changes_text(entry)
   local parts = {}
   for field, change in pairs(entry.changes) do
-    parts[#parts + 1] = ("%s: %s -> %s"):format(field, lines.value(change.old), lines.value(change.new))
+    local old, new = lines.value(change.old, change.old_cut), lines.value(change.new, change.new_cut)
+    parts[#parts + 1] = ("%s: %s -> %s"):format(field, old, new)
   end
   for name, count in pairs(entry.rows or {}) do
     parts[#parts + 1] = ("%s: %d %s"):format(name, count, count == 1 and "row" or "rows")

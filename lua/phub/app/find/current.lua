@@ -43,6 +43,7 @@ Judgement.__index = Judgement
 ---@param row phub.find.row
 ---@return boolean
 function Judgement:lacks_values(row)
+  if self.plan.has_texts then return true end
   for _, field in ipairs(self.shown) do
     if row.fields[field] == nil then return true end
   end

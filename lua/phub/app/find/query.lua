@@ -25,6 +25,7 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@class phub.find.row
 ---@field name string
 ---@field fields table<string, any>  only a selected one can be another value than a phub.find.value
+---@field texts? table<string, phub.value_text.short>  with `has_texts`
 
 ---@class phub.find.page
 ---@field [integer] phub.find.row
@@ -52,6 +53,7 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field min_version? integer
 ---@field below_version? integer  only older states match
 ---@field is_stored? true  judges the stored fields, whatever the code would make of them
+---@field has_texts? true  for operators: each state is read, and its row gets the exact texts of its values
 ---@field lists_ruined? boolean  the name of a ruined actor tells whether the page needs it
 
 local MOST_SELECTED = 100

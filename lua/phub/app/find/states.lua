@@ -7,10 +7,12 @@ local in_use = require "phub.app.in_use"
 local order = require "phub.app.find.order"
 local program = require "phub.internal.program"
 local task = require "phub.app.find.task"
+local value_text = require "phub.internal.value_text"
 
 local states = {}
 
 local HUB = actor_names.HUB
+local TEXT_BYTES = 255 -- so no field is shortened
 local UNUSABLE = "migrate_state fails for some states of %s, so finds judge those as they are stored: run phub check"
 
 --- A state that the code cannot use is judged as it is stored, so that one such actor takes no list down.
@@ -25,6 +27,26 @@ local function decode(def, name, packed)
   return (select(2, core.state_value(packed)))
 end
 
+--- Only selected values are whole at any size.
+---@param plan phub.find.plan
+---@param state table
+---@return table<string, phub.value_text.short>
+local function texts_of(plan, state)
+  local texts = {}
+  for _, field in ipairs(plan.select or {}) do
+    local value = rawget(state, field)
+    if value ~= nil then texts[field] = { text = value_text.whole(value) } end
+  end
+  if plan.select then return texts end
+  for field, value in core.unordered_next, state do
+    if fields.is_name(field) then
+      local text, is_cut = value_text.short(value, TEXT_BYTES)
+      texts[field] = { text = text, is_cut = is_cut }
+    end
+  end
+  return texts
+end
+
 ---@param plan phub.find.plan
 ---@param name string
 ---@param state any
@@ -33,6 +55,10 @@ local function row_of(plan, name, state)
   if type(state) ~= "table" then return nil end
   for _, condition in ipairs(plan.conditions) do
     if not order.meets(condition, fields.normalise(rawget(state, condition.field))) then return nil end
+  end
+  if plan.has_texts then
+    local sorted_by = plan.order and { [plan.order] = fields.normalise(rawget(state, plan.order)) }
+    return { name = name, fields = sorted_by or {}, texts = texts_of(plan, state) }
   end
   local shown = {}
   for _, field in ipairs(plan.select or {}) do

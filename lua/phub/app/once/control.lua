@@ -21,12 +21,14 @@ local control = {}
 ---@field error string
 ---@field attempts integer
 ---@field journal string[]  the message, and then each entry
+---@field is_cut? true  a value in the journal is shortened
 
 ---@class phub.once.failing_cast
 ---@field id string  see run_ids.lua
 ---@field hub string
 ---@field child string
 ---@field message string
+---@field is_cut? true  a value in the message is shortened
 ---@field error string
 ---@field attempts integer
 
@@ -50,25 +52,33 @@ local STALLED_MS, POLL_MS = 1000, 20 -- a callback that has run for that long ma
 
 local entry_text, message_text = timeline.entry_text, timeline.message_text
 
-local function journal_lines(self, message, reveals)
-  local lines = { message_text(self, message, reveals) }
+local function journal_lines(self, message, show)
+  local lines = { message_text(self, message, show) }
   for number, entry in ipairs(self.journal and self.journal.entries or {}) do
-    lines[number + 1] = ("%d. %s"):format(number, entry_text(entry, self.host, reveals))
+    lines[number + 1] = ("%d. %s"):format(number, entry_text(entry, self.host, show))
   end
   return lines
+end
+
+---@return phub.once.suspension
+local function new_suspension(self, message, problem, attempts)
+  local suspension = { error = problem, attempts = attempts }
+  suspension.journal = journal_lines(self, message, timeline.showing(suspension))
+  return suspension
 end
 
 local function suspension_of(self)
   local head = self.journal and self.journal.head
   if not head or not head.error or head.abandoned then return nil end
-  local lines = journal_lines(self, head.message, true)
-  return { error = divergence.reveal(head), attempts = head.attempts, journal = lines }
+  return new_suspension(self, head.message, divergence.reveal(head), head.attempts)
 end
 
 local function failing_cast(self, item)
   local message = item.message
-  return { hub = message.hub, child = values.id_of(message.to), error = item.failure, attempts = item.attempts,
-    id = run_ids.of_cast(item), message = (entries.text(message.body, self.host.describe_message, true)) }
+  local cast = { hub = message.hub, child = values.id_of(message.to), error = item.failure, attempts = item.attempts,
+    id = run_ids.of_cast(item) }
+  cast.message = entries.text(message.body, self.host.describe_message, timeline.showing(cast))
+  return cast
 end
 
 local function count(map)
@@ -216,7 +226,8 @@ function control.status(pid)
     outbox = self.outbox.count > 0 and self.outbox.count or nil,
     queues = self.outbox.count > 0 and backlog.longest(self) or nil,
     receipts = count(self.receipts), keys = keys > 0 and keys or nil,
-    running = run and { message = message_text(self, run.message, true), ms = math.floor(core.now() - run.began_at) },
+    running = run and
+      { message = message_text(self, run.message, values.show), ms = math.floor(core.now() - run.began_at) },
     step = running_step(run), limit = awaited_limit(run), retries_in = time_until_retry(run),
     obstacle = run and run.obstacle, run = timeline.of(self),
   }
@@ -318,8 +329,8 @@ local function await_stall(self)
   local keeps_call = run.phase == "calling" and not self.has_lost_field
   local is_stalled = self:is_alive() and self.run == run and not keeps_call and run.phase ~= "returned"
   if not is_stalled or self.ended then return nil end
-  return { error = run.phase == "stepping" and "its step does not return" or "it does not return", attempts = 0,
-    journal = journal_lines(self, run.message, true) }
+  local problem = run.phase == "stepping" and "its step does not return" or "it does not return"
+  return new_suspension(self, run.message, problem, 0)
 end
 
 local function nothing_to_abandon(self)

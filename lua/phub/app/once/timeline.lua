@@ -5,12 +5,14 @@ local due_times = require "phub.app.once.replay.due_times"
 local entries = require "phub.app.once.replay.entries"
 local errors = require "phub.internal.error"
 local run_ids = require "phub.app.once.run_ids"
+local values = require "phub.app.once.base.values"
 
 local timeline = {}
 
 ---@class phub.once.timeline_item  times are in ms since 1970
 ---@field kind "call"|"cast"|"step"|"start"|"stop"|"sleep"|"wait"
 ---@field text string
+---@field is_cut? true  a value in the text is shortened
 ---@field state "done"|"failed"|"pending"
 ---@field hub? string
 ---@field child? string
@@ -20,10 +22,11 @@ local timeline = {}
 ---@class phub.once.timeline  of a callback that is running or suspended
 ---@field id string  see run_ids.lua
 ---@field message string
+---@field is_cut? true  a value in the message is shortened
 ---@field began? number
 ---@field task? phub.once.task
 ---@field due? number  of the sleep or wait that the journal ends with
----@field wait? { text: string, problem?: string }  what that wait asks, and why its last read has failed
+---@field wait? { text: string, is_cut?: true, problem?: string }  what that wait asks, and why its last read has failed
 ---@field cause? phub.cause  of the suspension
 ---@field journal phub.once.timeline_item[]  the last 200
 ---@field omitted? integer  earlier items
@@ -31,11 +34,23 @@ local timeline = {}
 local MAX_ITEMS, MAX_RESULTS = 200, 20
 local UNITS = { { "d", 86400000 }, { "h", 3600000 }, { "min", 60000 }, { "s", 1000 } }
 
+--- Shows values, and sets `is_cut` in the table if it shortens one.
+---@param flags { is_cut?: true }
+---@return phub.once.show
+function timeline.showing(flags)
+  return function(value)
+    local text, is_cut = values.show(value)
+    flags.is_cut = flags.is_cut or is_cut
+    return text
+  end
+end
+
 -- A step whose result must not be shown, as that of phub.http, has a summary in it.
 local function summary_of(results, show)
   if type(results[1]) == "table" and results[1].__summary then return results[1].__summary end
   local texts = {}
   for i = 1, math.min(results.n, MAX_RESULTS) do texts[i] = show(results[i]) end
+  if results.n > MAX_RESULTS then table.insert(texts, ("and %d more"):format(results.n - MAX_RESULTS)) end
   return texts[1] and table.concat(texts, ", ") or "done"
 end
 
@@ -50,11 +65,11 @@ end
 
 ---@param entry phub.once.entry
 ---@param host phub.once.host
----@param reveals? boolean  as for entries.text
+---@param show? phub.once.show  as for entries.text
 ---@return string
 ---@return "done"|"failed"|"pending"
-function timeline.entry_text(entry, host, reveals)
-  local text, outcome = entries.describe(entry, host, reveals), entry.result or entry.outcome
+function timeline.entry_text(entry, host, show)
+  local text, outcome = entries.describe(entry, host, show), entry.result or entry.outcome
   if entry.marker then return text, "done" end
   if entry.refusal then return text .. ": refused", "failed" end
   if entry.sent then return text .. ": sent", "done" end
@@ -68,16 +83,16 @@ function timeline.entry_text(entry, host, reveals)
     return text .. ": " .. summary, state
   end
   local describe = entry.kind == "call" and host.describe_reply or summary_of
-  return text .. ": " .. entries.text(outcome.reply, describe, reveals), "done"
+  return text .. ": " .. entries.text(outcome.reply, describe, show), "done"
 end
 
 ---@param self phub.once.instance
 ---@param message phub.once.input
----@param reveals? boolean  as for entries.text
+---@param show? phub.once.show  as for entries.text
 ---@return string
-function timeline.message_text(self, message, reveals)
+function timeline.message_text(self, message, show)
   if not message.body then return message.callback end
-  local text, is_own = entries.text(message.body, self.host.describe_message, reveals)
+  local text, is_own = entries.text(message.body, self.host.describe_message, show)
   return is_own and text or ("%s with %s"):format(message.callback, text)
 end
 
@@ -124,9 +139,9 @@ local function sleep_item(sleep)
 end
 
 local function entry_item(entry, host)
-  local text, state = timeline.entry_text(entry, host, true)
-  local kind = entry.wait and "wait" or entry.kind
-  return { kind = kind, text = text, state = state, hub = entry.hub, child = entry.child, at = entry.at }
+  local item = { kind = entry.wait and "wait" or entry.kind, hub = entry.hub, child = entry.child, at = entry.at }
+  item.text, item.state = timeline.entry_text(entry, host, timeline.showing(item))
+  return item
 end
 
 -- The entries and the sleeps. A sleep stands before the action that has followed it.
@@ -158,18 +173,20 @@ function timeline.of(self)
   end
   local attempt_began = run and core.wall() - math.floor(core.now() - run.began_at)
   local waiting = journal and due_times.open_wait(journal)
-  local question = waiting and entries.text(waiting.body, self.host.describe_message, true)
-  return {
+  local wait = waiting and { problem = run and run.wait_problem }
+  if wait then wait.text = entries.text(waiting.body, self.host.describe_message, timeline.showing(wait)) end
+  local described = {
     id = run_ids.of_callback(self),
-    message = timeline.message_text(self, message, true),
     began = message.notes and message.notes[0] or attempt_began,
     task = self.host.describe_task(self.state),
     due = journal and due_times.of(journal),
-    wait = question and { text = question, problem = run and run.wait_problem },
+    wait = wait,
     cause = timeline.cause(self),
     journal = items,
     omitted = omitted > 0 and omitted or nil,
   }
+  described.message = timeline.message_text(self, message, timeline.showing(described))
+  return described
 end
 
 return timeline

@@ -4,7 +4,6 @@ local concurrently = require "phub.command.base.concurrently"
 local core = require "phub.core"
 local excerpt = require "phub.command.console.excerpt"
 local json = require "phub.inspect.json"
-local lines = require "phub.command.base.lines"
 local link = require "phub.command.base.link"
 local members = require "phub.command.base.members"
 local schema = require "phub.internal.schema"
@@ -46,23 +45,20 @@ reads.stored = { fields = {}, run = function(node)
 end }
 reads.memory = { fields = {}, run = function(node) return node:ask({ "memory", MEMORY_MS }, MEMORY_MS + ANSWER_MS) end }
 
----@param value any
----@return table
-local function excerpt_of(value)
-  if value == core.json_null then value = nil end
-  return excerpt(value)
-end
-
 ---@param line phub.tail.line
 ---@return table
 local function tail_line(line)
   local shown = { time = line.time, number = line.number, node = line.node, actor = line.actor, method = line.method,
-    sender = line.sender, outcome = line.outcome, text = lines.outcome(line), ms = line.ms,
-    is_server = line.is_server, hub = line.hub }
+    sender = line.sender, outcome = line.outcome, ms = line.ms, is_server = line.is_server, hub = line.hub }
+  if line.outcome == "refused" then
+    shown.result = excerpt(line.reason, line.reason_cut)
+  elseif line.reason ~= nil then
+    shown.error = core.text(line.reason)
+  end
   if not line.args then return shown end
   shown.args = {}
-  for i, arg in ipairs(line.args) do shown.args[i] = excerpt_of(arg) end
-  if line.result ~= nil then shown.result = excerpt_of(line.result) end
+  for i, arg in ipairs(line.args) do shown.args[i] = excerpt(arg, line.arg_cuts and line.arg_cuts[i]) end
+  if line.result ~= nil then shown.result = excerpt(line.result, line.result_cut) end
   return shown
 end
 

@@ -1,12 +1,9 @@
--- Saved states as JSON and back, without loss.
---
--- What JSON has no form for becomes an object with a single key, a tag: see TAGS. A table that would look like such an
--- object is written with "$table".
+-- Saved states as JSON and back, without loss. internal/value_text.lua describes the form.
 local command = require "phub.command"
 local core = require "phub.core"
 local encoding = require "phub.internal.encoding"
-local json = require "phub.inspect.json"
 local value = require "phub.command.base.value"
+local value_text = require "phub.internal.value_text"
 require "phub" -- the metatables of its objects, which states may hold
 
 local state_json = {}
@@ -96,18 +93,11 @@ local TAGS = {
   end,
 }
 
----@param t table
----@return string?  the table's only key, if that is a tag
-local function tag_of(t)
-  local key = next(t)
-  return TAGS[key] and next(t, key) == nil and key or nil
-end
-
 ---@param parsed any
 ---@return any
 function untag(parsed)
   if type(parsed) ~= "table" then return parsed end
-  local tag = tag_of(parsed)
+  local tag = value_text.tag_of(parsed)
   if tag then return TAGS[tag](parsed[tag]) end
   for key, item in pairs(parsed) do parsed[key] = untag_item(item) end
   return take_nulls(parsed)
@@ -123,111 +113,7 @@ end
 
 -- ---- writing -------------------------------------------------------------------------------------
 
----@param tag string
----@param text string
----@return string
-local function tagged(tag, text) return ('{"%s":"%s"}'):format(tag, text) end
-
----@param x number
----@return string
-local function encode_float(x)
-  if x ~= x then return tagged("$lua", "nan") end
-  if math.abs(x) == math.huge then return tagged("$lua", x > 0 and "inf" or "-inf") end
-  return json.encode(x)
-end
-
----@param x any  no plain table
----@return string
-local function encode_leaf(x)
-  local kind = math.type(x) or type(x)
-  if kind == "string" then return utf8.len(x) and json.string(x) or tagged("$bytes", core.hex_encode(x)) end
-  if kind == "integer" or kind == "boolean" then return tostring(x) end
-  if kind == "float" then return encode_float(x) end
-  if x == nil then return tagged("$lua", "nil") end
-  if x == NULL then return tagged("$lua", "null") end
-  return tagged("$packed", core.hex_encode(assert(core.state_pack(x))))
-end
-
----@param t table
----@return "list"|"object"|"pairs"
-local function form_of(t)
-  local count, is_list, is_object = 0, true, not tag_of(t)
-  for key in pairs(t) do
-    count = count + 1
-    is_list = is_list and t[count] ~= nil
-    is_object = is_object and type(key) == "string" and utf8.len(key) ~= nil
-  end
-  return is_list and "list" or is_object and "object" or "pairs"
-end
-
-local PUNCTUATION = {
-  object = { open = "{", after_key = ":", between = ",", close = "}" },
-  pairs = { open = '{"$table":[[', after_key = ",", between = "],[", close = "]]}" },
-}
-
----@param x any
----@return any  for an object with null members, a copy in which they hold NULL
-local function with_nulls(x)
-  local names = type(x) == "table" and core.json_nulls(x)
-  if not names then return x end
-  local copy = {}
-  for _, name in ipairs(names) do copy[name] = NULL end
-  for key, item in pairs(x) do copy[key] = item end
-  return setmetatable(copy, getmetatable(x))
-end
-
---- Appends the pieces of a value's text, so that no text is copied once for each table around it.
---- Keys are sorted, so that equal states have equal texts.
----@param pieces string[]
----@param x any
-local function append(pieces, x)
-  x = with_nulls(x)
-  local metatable = getmetatable(x)
-  if metatable == core.json_object or metatable == core.json_decoded and next(x) == nil then
-    pieces[#pieces + 1] = '{"$object":'
-    if next(x) == nil then pieces[#pieces + 1] = "{}" else append(pieces, setmetatable(x, nil)) end
-    setmetatable(x, metatable)
-    pieces[#pieces + 1] = "}"
-    return
-  end
-  if type(x) ~= "table" or metatable and metatable ~= core.json_decoded then
-    pieces[#pieces + 1] = encode_leaf(x)
-    return
-  end
-  local marks = PUNCTUATION[form_of(x)]
-  if not marks then
-    pieces[#pieces + 1] = "["
-    for i, item in ipairs(x) do
-      if i > 1 then pieces[#pieces + 1] = "," end
-      append(pieces, item)
-    end
-    pieces[#pieces + 1] = "]"
-    return
-  end
-  local labels, items = {}, {}
-  for key, item in pairs(x) do
-    local label = encode_leaf(key) .. marks.after_key
-    labels[#labels + 1], items[label] = label, item
-  end
-  table.sort(labels)
-  for i, label in ipairs(labels) do
-    pieces[#pieces + 1] = i == 1 and marks.open or marks.between
-    pieces[#pieces + 1] = label
-    append(pieces, items[label])
-  end
-  pieces[#pieces + 1] = marks.close
-end
-
----@param x any
----@return string
-local function encode(x)
-  local pieces = {}
-  append(pieces, x)
-  return table.concat(pieces)
-end
-
---- Any value, as it appears in a state.
-state_json.text = encode
+local encode = value_text.whole
 
 --- The line that `phub state get` prints.
 ---@param hub_id string
@@ -282,7 +168,7 @@ function state_json.decode(text, id)
   return nil, type(result) == "table" and rawget(result, "problem") or error(result, 0)
 end
 
---- The value for a result of state_json.text.
+--- The value for a result of value_text.whole.
 ---@param text string
 ---@param name? string  what a problem calls the text
 ---@return any

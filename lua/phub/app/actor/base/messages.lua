@@ -8,6 +8,8 @@ local registry = require "phub.app.actor.base.registry"
 
 local messages = { PING = "phub.ping", DROP_HISTORY = "phub.drop_history", NO_ACTOR = { reason = "no_actor" } }
 
+local MAX_SHOWN = 20 -- items of a message
+
 ---@class phub.actor.message  the method's name, followed by its arguments
 ---@field n integer  the index of the last argument
 ---@field caller? string
@@ -99,7 +101,8 @@ end
 ---@return string
 function messages.describe(message, show)
   local arguments = {}
-  for i = 2, math.min(message.n, 20) do arguments[i - 1] = show(message[i]) end
+  for i = 2, math.min(message.n, MAX_SHOWN) do arguments[i - 1] = show(message[i]) end
+  if message.n > MAX_SHOWN then table.insert(arguments, ("and %d more"):format(message.n - MAX_SHOWN)) end
   return ("%s(%s)"):format(message[1], table.concat(arguments, ", "))
 end
 
@@ -117,7 +120,10 @@ end
 ---@return string?
 function messages.describe_reply(reply, show)
   if type(reply) ~= "table" then return nil end
-  if reply.reason ~= nil then return "refused with " .. once.show(reply.reason) end
+  if reply.reason ~= nil then
+    local reveals = show ~= core.describe -- the log has a reason too
+    return "refused with " .. (reveals and show or once.show)(reply.reason)
+  end
   local key = next(reply)
   return (key == nil or key == 1 and next(reply, key) == nil) and show(reply[1]) or nil
 end

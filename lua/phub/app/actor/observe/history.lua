@@ -8,11 +8,13 @@ local hub_states = require "phub.hub.states"
 local records = require "phub.app.actor.state.records"
 local registry = require "phub.app.actor.base.registry"
 local senders = require "phub.app.actor.observe.senders"
+local value_text = require "phub.internal.value_text"
 
 local history = { MAX_ENTRIES = 10000 }
 
 local GROUP = "history"
 local MAX_FIELDS = 32 -- in one entry
+local KEY_BYTES = 100
 
 local next = core.unordered_next
 
@@ -23,10 +25,17 @@ local next = core.unordered_next
 ---@field sender string
 ---@field outcome "ok"|"refused"
 ---@field reason? any  of the refusal
----@field changes table<string, { old: any, new: any }>  by top-level field
+---@field reason_cut? phub.excerpt.cut
+---@field changes table<string, phub.actor.history_change>  by top-level field
 ---@field omitted? integer  further fields that have changed
 ---@field rows? table<string, integer>  by collection, how many rows were written or deleted
 ---@field trace_id? string
+
+---@class phub.actor.history_change
+---@field old any
+---@field new any
+---@field old_cut? phub.excerpt.cut
+---@field new_cut? phub.excerpt.cut
 
 ---@class phub.actor.history_record  Storages hold this form, so it must stay readable.
 ---@field [1] integer  number
@@ -35,6 +44,7 @@ local next = core.unordered_next
 ---@field [4] string  sender
 ---@field [integer] any  from 5 on, each field's name, old value and new value
 ---@field reason? any
+---@field cuts? table<integer|"reason", phub.excerpt.cut>  by the keys of the shortened values. 0.10.0 has stored none
 ---@field omitted? integer
 ---@field rows? table<string, integer>
 ---@field trace_id? string
@@ -113,7 +123,7 @@ local function changed_keys(last, fields)
     if is_table[key] then
       is_same = core.equals_packed(new, old)
     else
-      is_same = old == new or old ~= old and new ~= new
+      is_same = excerpts.is_same(old, new)
     end
     if not is_same then keys[#keys + 1] = key end
   end
@@ -124,7 +134,8 @@ local function changed_keys(last, fields)
 end
 
 local function name_of(key)
-  return type(key) == "string" and excerpts.value(key) or ("[%s]"):format(excerpts.text(key))
+  if type(key) == "string" and utf8.len(key) then return (excerpts.value(key)) end
+  return ("[%s]"):format(value_text.short(key, KEY_BYTES))
 end
 
 -- Of too many fields those are kept that the type declares, since `self` may also serve as a map.
@@ -138,11 +149,20 @@ local function put_declared_first(keys, declared)
   end
 end
 
--- The field's name, its old value and its new value.
-local function describe_change(last, fields, key)
+local function note_cut(record, key, cut)
+  if not cut then return end
+  record.cuts = record.cuts or {}
+  record.cuts[key] = cut
+end
+
+-- Puts the field's name, its old value and its new value into the record, from `at` on.
+local function add_change(record, at, last, fields, key)
   local old = last.values[key]
   if last.is_table[key] then old = core.once_unpack(old) end
-  return name_of(key), excerpts.change(old, rawget(fields, key))
+  local short_old, short_new, old_cut, new_cut = excerpts.change(old, rawget(fields, key))
+  record[at], record[at + 1], record[at + 2] = name_of(key), short_old, short_new
+  note_cut(record, at + 1, old_cut)
+  note_cut(record, at + 2, new_cut)
 end
 
 --- Adds the entry of a method that has returned and has left an actor, unless the method has changed nothing.
@@ -157,11 +177,15 @@ function history.record(instance, transaction)
   local record = { 0, core.wall(), call.method, excerpts.name(senders.text(senders.of(message, input))), nil, nil, nil }
   for i = 1, #keys do
     local key, at = keys[i], 3 * i + 2
-    if i <= MAX_FIELDS then record[at], record[at + 1], record[at + 2] = describe_change(last, fields, key) end
+    if i <= MAX_FIELDS then add_change(record, at, last, fields, key) end
     remember(last, key, rawget(fields, key))
   end
   record.trace_id, record.rows = senders.trace_id(message, input), rows
-  if call.reply.reason ~= nil then record.reason = excerpts.value(call.reply.reason) end
+  if call.reply.reason ~= nil then
+    local reason, cut = excerpts.value(call.reply.reason)
+    record.reason = reason
+    note_cut(record, "reason", cut)
+  end
   if #keys > MAX_FIELDS then record.omitted = #keys - MAX_FIELDS end
   append(instance, last, record)
 end
@@ -181,14 +205,14 @@ end
 ---@param record phub.actor.history_record
 ---@return phub.actor.history_entry
 local function entry_of(record)
-  local changes = {}
+  local changes, cuts = {}, record.cuts or {}
   for at = 5, math.huge, 3 do
     if not record[at] then break end
-    changes[record[at]] = { old = record[at + 1], new = record[at + 2] }
+    changes[record[at]] = { old = record[at + 1], new = record[at + 2], old_cut = cuts[at + 1], new_cut = cuts[at + 2] }
   end
   return { number = record[1], time = record[2], method = record[3], sender = record[4], changes = changes,
     outcome = record.reason == nil and "ok" or "refused", reason = record.reason, omitted = record.omitted,
-    rows = record.rows, trace_id = record.trace_id }
+    reason_cut = cuts.reason, rows = record.rows, trace_id = record.trace_id }
 end
 
 local function read_saved(id, timeout)

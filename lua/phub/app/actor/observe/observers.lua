@@ -24,7 +24,7 @@ local observers = {}
 ---@field task_trace? phub.trace.context  in which the task was started
 ---@field span? phub.actor.span  while tracing is on
 ---@field is_hidden? true  a message of phub itself
----@field args? any[]  shortened, while `phub tail --args` runs
+---@field args? { args: any[], arg_cuts?: (phub.excerpt.cut|false)[] }  shortened, while `phub tail --args` runs
 ---@field reply? phub.actor.reply  once the method has returned
 ---@field outcome? phub.actor.call_outcome  at the end, as are the next fields
 ---@field reason? any  of the refusal, or the error

@@ -8,14 +8,18 @@ local tail = require "phub.inspect.tail"
 
 local MAX_ARGUMENTS = 10
 
+---@return { args: any[], arg_cuts?: (phub.excerpt.cut|false)[] }
 local function arguments_of(message)
-  local args = {}
-  for i = 1, math.min(message.n - 1, MAX_ARGUMENTS) do
-    args[i] = excerpts.value(message[i + 1])
-    if args[i] == nil then args[i] = core.json_null end
+  local args, cuts, has_cut = {}, {}, false
+  for i = 1, math.min(message.n - 1, MAX_ARGUMENTS + 1) do
+    local arg, cut = "...", "table" ---@type any, phub.excerpt.cut?
+    if i <= MAX_ARGUMENTS then arg, cut = excerpts.value(message[i + 1]) end
+    if arg == nil then arg = core.json_null end
+    args[i] = arg
+    cuts[i] = cut or false
+    has_cut = has_cut or cut ~= nil
   end
-  if message.n - 1 > MAX_ARGUMENTS then args[#args + 1] = "..." end
-  return args
+  return { args = args, arg_cuts = has_cut and cuts or nil }
 end
 
 local function line_of(call, has_args)
@@ -23,8 +27,13 @@ local function line_of(call, has_args)
   local sender = call.kind == "task" and senders.text("actor", call.id) or senders.text(senders.of(message, input))
   local line = { actor = call.id,
     method = excerpts.name(observers.method_name(call)), sender = excerpts.name(sender), outcome = call.outcome,
-    reason = excerpts.value(call.reason), ms = call.ms, trace_id = senders.trace_id(message, input) }
-  if has_args then line.args, line.result = call.args or arguments_of(message), excerpts.value(call.result) end
+    ms = call.ms, trace_id = senders.trace_id(message, input) }
+  excerpts.set_reason(line, call.reason)
+  if not has_args then return line end
+  local shortened = call.args or arguments_of(message)
+  line.args = shortened.args
+  line.arg_cuts = shortened.arg_cuts
+  line.result, line.result_cut = excerpts.value(call.result)
   return line
 end
 

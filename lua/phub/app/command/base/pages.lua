@@ -1,5 +1,6 @@
 -- Runs the plan of a query on a node, for `phub find` and `phub state migrate`.
 local find_pages = require "phub.app.find.pages"
+local value_text = require "phub.internal.value_text"
 
 local pages = {}
 
@@ -26,5 +27,15 @@ function pages.read(node, plan, most, ms, each) return find_pages.read(fetcher(n
 ---@param ms number
 ---@return integer?, phub.error?
 function pages.count(node, plan, ms) return find_pages.count(fetcher(node, ms), plan) end
+
+--- The values in a row of a plan with `has_texts`. A node of 0.10.0 sends only the fields.
+---@param row phub.find.row
+---@return table<string, phub.value_text.short>
+function pages.texts(row)
+  if row.texts then return row.texts end
+  local texts = {}
+  for name, field in pairs(row.fields) do texts[name] = { text = value_text.whole(field) } end
+  return texts
+end
 
 return pages

@@ -8,11 +8,11 @@ local excerpt = require "phub.command.console.excerpt"
 local find_pages = require "phub.app.find.pages"
 local format = require "phub.app.rows.format"
 local json = require "phub.inspect.json"
-local lines = require "phub.command.base.lines"
+local pages = require "phub.app.command.base.pages"
 local query = require "phub.app.find.query"
 local runs = require "phub.app.command.base.runs"
 local schema = require "phub.internal.schema"
-local state_json = require "phub.command.state.json"
+local value_text = require "phub.internal.value_text"
 local why = require "phub.inspect.why"
 
 local reads = {} ---@type table<string, phub.console.request>
@@ -70,13 +70,11 @@ reads.find = { fields = FIND_FIELDS, run = function(node, given)
   if unknown then return nil, unknown end
   local plan, err = plan_of(given)
   if not plan then return nil, err end
+  plan.has_texts = true
   local rows, problem = node:ask({ "find", plan, FIND_MS }, FIND_MS + ANSWER_MS)
   if not rows then return nil, problem end
   local page, items = query.page({ order = given.order }, plan, rows), {}
-  for i, row in ipairs(page) do
-    items[i] = { name = row.name, fields = json.object {} }
-    for name, field in pairs(row.fields) do items[i].fields[name] = state_json.text(field) end
-  end
+  for i, row in ipairs(page) do items[i] = { name = row.name, fields = json.object(pages.texts(rows[i])) } end
   return { items = items, next = page.next }
 end }
 
@@ -112,7 +110,7 @@ reads.state = { fields = { id = ID }, run = function(node, given)
   local saved, problem = core.state_unpack(entries[1].packed)
   if not saved then return nil, problem end
   if saved.state == nil then return false end
-  return { text = state_json.text(saved.state), version = saved.version, revision = saved.revision,
+  return { text = value_text.whole(saved.state), version = saved.version, revision = saved.revision,
     timers = json.object(saved.timers), collections = json.object(saved.summary and saved.summary.collections or {}) }
 end }
 
@@ -129,7 +127,7 @@ reads.rows = { fields = { id = ID, collection = ID, offset = OFFSET }, run = fun
   local page = page_of(keys, given.offset)
   for i, key in ipairs(page.items) do
     local record = saved.rows[format.name(prefix, key)]
-    page.items[i] = { key = state_json.text(key), value = state_json.text((core.once_unpack(record[2]))) }
+    page.items[i] = { key = value_text.whole(key), value = value_text.whole((core.once_unpack(record[2]))) }
   end
   return page
 end }
@@ -140,9 +138,10 @@ reads.history = { fields = { id = ID, offset = OFFSET }, run = function(node, gi
   table.sort(entries, function(a, b) return a.number > b.number end)
   local page = page_of(entries, given.offset)
   for _, entry in ipairs(page.items) do
-    entry.text = lines.outcome(entry)
-    for _, change in pairs(entry.changes) do
-      for side, stored in pairs(change) do change[side] = excerpt(stored) end
+    if entry.reason ~= nil then entry.reason = excerpt(entry.reason, entry.reason_cut) end
+    for field, change in pairs(entry.changes) do
+      entry.changes[field] = { old = change.old ~= nil and excerpt(change.old, change.old_cut),
+        new = change.new ~= nil and excerpt(change.new, change.new_cut) }
     end
   end
   return page

@@ -4,6 +4,7 @@ local core = require "phub.core"
 local runs = require "phub.app.command.base.runs"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state.json"
+local value_text = require "phub.internal.value_text"
 
 local writes = {} ---@type table<string, phub.console.request>
 
@@ -69,7 +70,7 @@ writes.call = { fields = { id = NAME, method = NAME, args = is_arguments, key = 
   local answer, err = send_call(node, call)
   if err then return nil, err end
   if not answer then return refuse(given.id .. " is not TYPE:NAME for an actor type") end
-  return state_json.text(answer[1])
+  return value_text.whole(answer[1])
 end }
 
 writes.set_state = { fields = { id = NAME, text = TEXT, revision = NAME }, run = function(node, given)

@@ -1,6 +1,7 @@
 -- The values that exactly-once messages are made of: ids, envelopes, packed bodies and outcomes.
 local core = require "phub.app.core"
 local refusal = require "phub.internal.refusal"
+local value_text = require "phub.internal.value_text"
 
 local values = {}
 
@@ -149,11 +150,15 @@ function values.result(outcome)
   return (core.once_unpack(outcome.reply))
 end
 
---- A value as text. core.text quotes a string only inside a table.
+local SHOWN_BYTES = 1000
+
+--- A value as text, for whoever has the cookie.
 ---@param value any
 ---@return string
+---@return true? is_cut
 function values.show(value)
-  return type(value) == "string" and core.text { value }:match "^{(.-)}?$" or core.text(value)
+  if value == nil then return "nil" end
+  return value_text.short(value, SHOWN_BYTES)
 end
 
 --- An error value that can be saved and sent.

@@ -3,6 +3,7 @@ local core = require "phub.core"
 local dry = require "phub.app.once.base.dry"
 local entries = require "phub.app.once.replay.entries"
 local program = require "phub.internal.program"
+local values = require "phub.app.once.base.values"
 
 local divergence = {}
 
@@ -44,7 +45,7 @@ function divergence.at_entry(self, run, new)
   local old = self.journal.entries[number]
   local contrast = entries.contrast(old, new, self.host)
   local difference = ("entry %d %s"):format(number, contrast)
-  local revealed = entries.contrast(old, new, self.host, true)
+  local revealed = entries.contrast(old, new, self.host, values.show)
   if revealed ~= contrast then run.contrast = { logged = contrast, revealed = revealed } end
   local detail = { recorded = old, current = new }
   if old.marker then raise(run, difference, KEEP_MARKER, detail) end

@@ -46,6 +46,8 @@ local entries = {}
 ---@field result? phub.once.outcome  of a start or stop: what its future gives
 ---@field timeouts? integer  of a start or stop: how often the callback has found that future not done
 
+---@alias phub.once.show fun(value: any): string  values.show, or a function that calls it
+
 -- Failures of a call that no fix of its target would remove, so a suspension would gain nothing.
 local REFUSALS = { circular_call = true, refused = true }
 
@@ -192,35 +194,35 @@ end
 --- A packed value as text. A host can give its own text with describe_message and describe_reply.
 ---@param packed string
 ---@param describe fun(value: any, show: fun(value: any): string): string?
----@param reveals? boolean  shows the values, for whoever has the cookie. Otherwise the text is fit for the log
+---@param show? phub.once.show  Without it, the text has no values, and is fit for the log
 ---@return string
 ---@return boolean  true if the text is the host's
-function entries.text(packed, describe, reveals)
+function entries.text(packed, describe, show)
   local value = core.once_unpack(packed)
-  local ok, text = pcall(describe, value, reveals and values.show or core.describe)
+  local ok, text = pcall(describe, value, show or core.describe)
   if ok and type(text) == "string" then return text, true end
-  return reveals and core.text(value) or core.describe(value), false
+  return (show or core.describe)(value), false
 end
 
 --- An entry in words.
 ---@param entry phub.once.entry
 ---@param host phub.once.host
----@param reveals? boolean  as for entries.text
+---@param show? phub.once.show  as for entries.text
 ---@return string
-function entries.describe(entry, host, reveals)
+function entries.describe(entry, host, show)
   if entry.marker then return ("the marker %q"):format(entry.marker) end
-  if entry.wait then return "a wait for " .. entries.text(entry.body, host.describe_message, reveals) end
+  if entry.wait then return "a wait for " .. entries.text(entry.body, host.describe_message, show) end
   if entry.kind == "step" then return (entry.name or "") == "" and "a step" or ("the step %q"):format(entry.name) end
   if entries.is_request(entry) then
     return ("a %s of %s"):format(entry.kind, table.concat(core.once_unpack(entry.body), ", "))
   end
-  local message = entries.text(entry.body, host.describe_message, reveals)
+  local message = entries.text(entry.body, host.describe_message, show)
   return ("a %s to %s with %s"):format(entry.kind, entry.child, message)
 end
 
-local function describe_with_place(entry, host, reveals)
+local function describe_with_place(entry, host, show)
   local request = entry.request
-  if not request then return entries.describe(entry, host, reveals) end
+  if not request then return entries.describe(entry, host, show) end
   return ("the request %s%s%s"):format(request.summary, request.name and (" named %q"):format(request.name) or "",
     request.place and " at " .. request.place or "")
 end
@@ -249,14 +251,14 @@ end
 ---@param recorded phub.once.entry?
 ---@param new phub.once.entry?
 ---@param host phub.once.host
----@param reveals? boolean  as for entries.text
+---@param show? phub.once.show  as for entries.text
 ---@return string
-function entries.contrast(recorded, new, host, reveals)
-  local before = recorded and describe_with_place(recorded, host, reveals) or "missing"
+function entries.contrast(recorded, new, host, show)
+  local before = recorded and describe_with_place(recorded, host, show) or "missing"
   if not new then return ("was %s, and now is left out"):format(before) end
   local is_other_read = recorded and recorded.sql and new.sql and recorded.name == new.name
   if is_other_read then return ("was %s, and now has another text or other parameters"):format(before) end
-  local after = describe_with_place(new, host, reveals)
+  local after = describe_with_place(new, host, show)
   local part = differing_part(recorded and recorded.request, new.request)
   local hides_difference = recorded and before == after and new.body and not is_same_body(recorded, new)
   if hides_difference then part = differing_argument(recorded, new, host) end

@@ -9,6 +9,7 @@ local errors = require "phub.internal.error"
 local module_values = require "phub.app.once.replay.module_values"
 local program = require "phub.internal.program"
 local runs = require "phub.app.once.base.run"
+local values = require "phub.app.once.base.values"
 
 local rehearsal = { is_on = false }
 
@@ -152,7 +153,7 @@ end
 function rehearsal.entry_difference(self, run, new)
   local number = #run.entries + 1
   local old = run.rehearses.entries[number]
-  local text = ("entry %d %s"):format(number, entries.contrast(old, new, self.host, true))
+  local text = ("entry %d %s"):format(number, entries.contrast(old, new, self.host, values.show))
   return { text = text, evidence = old and (old.body or "") .. (old.child or "") .. (old.name or "") }
 end
 
@@ -200,7 +201,7 @@ function rehearsal.perform(self, first, before, after, call)
   if not difference then return end
   local body = first.message.body --[[@as string]]
   report(DIFFERS:format(difference.place or self.host.place_of(self.state, core.once_unpack(body)), self.id,
-    (entries.text(body, self.host.describe_message, true)), difference.text,
+    (entries.text(body, self.host.describe_message, values.show)), difference.text,
     likely_cause(first, difference.evidence)))
 end
 

@@ -10,7 +10,7 @@ const LEASE_MS = 10000; // of a tap
 
 const subject = ({ actor, hub, is_server: isServer }) => (isServer ? link('process', { target: actor, hub }, actor) : childLink(actor));
 const call = ({ method, args }) => code([method, args && ['(', args.map((arg, i) => [i > 0 && ', ', excerpt(arg)]), ')']]);
-const outcome = line => [badge(line.outcome, line.text), line.result && [' ', excerpt(line.result)]];
+const outcome = line => [badge(line.outcome), line.error && [' ', code(line.error)], line.result && [' ', excerpt(line.result)]];
 
 export function tail({ target = '', messages }, signal) {
   const hasMessages = messages === 'on';

@@ -31,5 +31,7 @@ export function value(text) {
   }));
 }
 
-// A value of a history or of the tail, which record only a part of a large one.
-export const excerpt = ({ text, is_cut: isCut }) => [value(text), isCut && h('span.cut', {}, 'shortened')];
+export const cutMark = isCut => isCut && h('span.cut', {}, 'shortened');
+
+// A text with values, of which the node may have sent only a part.
+export const excerpt = ({ text, is_cut: isCut }) => [value(text), cutMark(isCut)];

@@ -78,7 +78,8 @@ async function historyTab(params, signal) {
     return card(null, empty(error.message));
   }
   const rows = page.items.map(entry =>
-    [time(entry.time), code(entry.method), entry.sender, badge(entry.outcome, entry.text), changes(entry)]);
+    [time(entry.time), code(entry.method), entry.sender, [badge(entry.outcome), entry.reason && [' ', excerpt(entry.reason)]],
+      changes(entry)]);
   return [card(null, table(['Time', 'Method', 'Sender', 'Outcome', 'Changes'], rows, 'No change is recorded yet.')),
     pager('actor', params, page)];
 }

@@ -2,7 +2,7 @@
 import { ask } from './api.js';
 import { card, counted, filter, h, heading, link, muted, table, update, url } from './dom.js';
 import { live } from './live.js';
-import { value } from './values.js';
+import { excerpt } from './values.js';
 
 const MAX_COLUMNS = 30;
 
@@ -12,7 +12,7 @@ function conditionsOf(text = '') {
   return tight.match(/(?:"(?:\\.|[^"\\])*"|\S)+/g) ?? [];
 }
 
-const cell = (fields, name) => Object.hasOwn(fields, name) && value(fields[name]);
+const cell = (fields, name) => Object.hasOwn(fields, name) && excerpt(fields[name]);
 
 function listing({ type, where, order, after }, page) {
   const fields = [...new Set(page.items.flatMap(row => Object.keys(row.fields)))].sort();

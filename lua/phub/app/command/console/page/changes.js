@@ -1,7 +1,7 @@
 // The dialogs that change something. Each goes from its form, if it has one, to a confirmation, and then to the result.
 import { ask, session } from './api.js';
 import { code, h, muted, notice } from './dom.js';
-import { indent, value } from './values.js';
+import { excerpt, indent, value } from './values.js';
 
 const UNKNOWN_OUTCOMES = ['unreachable', 'noconnection', 'node_receive_timeout', 'timeout'];
 const FINAL_OUTCOMES = ['refused', 'invalid_argument', 'abandoned'];
@@ -124,11 +124,12 @@ const KINDS = { suspended: 'suspended run', running: 'run in progress', cast: 'f
 export function abandon(hub, id, run) {
   const summary = [
     h('p', {}, `Discard this ${KINDS[run.kind]} of `, code(id), run.target && [' to ', code(run.target)], '?'),
-    h('pre', {}, value(run.message)), run.error && notice(run.error),
+    h('pre', {}, excerpt({ ...run, text: run.message })), run.error && notice(run.error),
     run.kind !== 'cast' && h('p', {}, 'The calls and steps that were made are not undone.')];
   async function send() {
     const { suspended, failing_casts: casts } = await ask('abandon', { hub, id, run: run.id });
-    return [notice('This was discarded:', 'good'), h('pre', {}, suspended?.journal.join('\n') ?? casts[0].message)];
+    const text = suspended?.journal.join('\n') ?? casts[0].message;
+    return [notice('This was discarded:', 'good'), h('pre', {}, excerpt({ ...(suspended ?? casts[0]), text }))];
   }
   open({ title: 'Abandon', verb: 'Abandon', review: () => ({ summary, send }) });
 }

@@ -4,6 +4,7 @@ import { abandon } from './changes.js';
 import { card, childLink, code, counted, due, duration, empty, h, heading, link, muted, notice, number, offsetOf,
   pager, runLink, stateBadge, table, time } from './dom.js';
 import { live } from './live.js';
+import { cutMark, excerpt, value } from './values.js';
 
 function failure(cause, error) {
   return h('div.notice.bad', {}, cause && h('b', {}, cause.name, cause.place && [' at ', code(cause.place)]),
@@ -27,16 +28,15 @@ function activity({ step, limit, retries_in: retry, waits_for: call, obstacle, r
   if (call) return ['Waits for the reply of ', childLink(call.child, call.hub)];
   if (step) return `Has been in this step for ${duration(step.ms)}`;
   if (run?.wait?.problem) return `Cannot read its owner: ${run.wait.problem}`;
-  if (run?.wait) return ['Waits for ', code(run.wait.text), ' until ', until(run.due)];
+  if (run?.wait) return ['Waits for ', excerpt(run.wait), ' until ', until(run.due)];
   return run?.due ? ['Sleeps until ', until(run.due)] : 'Running';
 }
 
 // The text, in which the child's id is a link.
-function linked(text, child, hub) {
-  if (!child) return code(text);
-  const at = text.indexOf(child);
-  if (at < 0) return code([text, ' ', childLink(child, hub)]);
-  return code([text.slice(0, at), childLink(child, hub), text.slice(at + child.length)]);
+function linked({ text, is_cut: isCut }, child, hub) {
+  const at = child ? text.indexOf(child) : -1;
+  if (at < 0) return [value(text), child && [' ', code(childLink(child, hub))], cutMark(isCut)];
+  return [value(text.slice(0, at)), code(childLink(child, hub)), value(text.slice(at + child.length)), cutMark(isCut)];
 }
 
 function timeline(once) {
@@ -44,9 +44,9 @@ function timeline(once) {
   const item = (state, kind, at, ...content) =>
     h(`li.${state}`, {}, muted(kind), h('div', {}, content), at && muted(time(at)));
   return h('ol.timeline', {},
-    item('done', 'began', run.began, linked(run.message, run.task?.owner)),
+    item('done', 'began', run.began, linked({ ...run, text: run.message }, run.task?.owner)),
     run.omitted && item('done', '…', null, muted(`${number(run.omitted)} entries are not shown`)),
-    run.journal.map(entry => item(entry.state, entry.kind, entry.at, linked(entry.text, entry.child, entry.hub))),
+    run.journal.map(entry => item(entry.state, entry.kind, entry.at, linked(entry, entry.child, entry.hub))),
     suspended
       ? item('failed', 'error', null, failure(run.cause, suspended.error),
         muted(`${counted(suspended.attempts, 'attempt')} so far. Deploy a fix, or abandon the run.`))
@@ -65,7 +65,8 @@ export function runCard(hub, id, why) {
   return [
     (suspended || running) && card([title, button(why.runs.find(run => run.kind !== 'cast'))], timeline(once)),
     casts && card('Failing casts', h('ul.problems.casts', {}, casts.map((cast, i) => h('li', {}, h('div', {},
-      h('p', {}, code(cast.message), ' to ', childLink(cast.child, cast.hub), muted(`, ${counted(cast.attempts, 'attempt')}`)),
+      h('p', {}, excerpt({ ...cast, text: cast.message }), ' to ', childLink(cast.child, cast.hub),
+        muted(`, ${counted(cast.attempts, 'attempt')}`)),
       h('pre.bad', {}, cast.error), muted('Later messages to that target wait. Deploy a fix, or abandon the cast.')),
     button(ofCasts[i]))))),
   ];
