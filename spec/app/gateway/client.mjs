@@ -254,6 +254,18 @@ test("is idle, not offline, while nobody is signed in", async (t) => {
   assert.deepEqual(states, ["connecting", "idle"]);
 });
 
+test("says once that a failed watch works again, also if its view is the same", async (t) => {
+  const event = (content) => `data: {"actor":"a/b",${content}}\n\n`, view = event('"view":1');
+  const broken = event('"error":{"code":"view_failed","message":"no"}');
+  const open = (response) => response.writeHead(200).write(view + broken + view + event('"view":2'));
+  const server = await scripted(t, reply(200, view), reply(502), open), seen = [];
+  const client = connect(server.url, { timeout: 1 });
+  t.after(() => client.close());
+  client.a("b").watch((n) => seen.push(n), (error) => seen.push(error.status), { onRecovered: () => seen.push("recovered") });
+  await until(() => seen.includes(2));
+  assert.deepEqual(seen, [1, 502, 1, "recovered", 500, 1, "recovered", 2]);
+});
+
 test("reports its state, and a watch that keeps failing", async (t) => {
   const open = (response) => response.writeHead(200).write('data: {"actor":"a/b","view":1}\n\n');
   const server = await scripted(t, reply(502), reply(502), reply(502), open), states = [], seen = [];

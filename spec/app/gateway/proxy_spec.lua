@@ -122,6 +122,36 @@ describe("the auction's page", function()
     assert.equal(1, cleo:count "#login:not([hidden])")
   end)
 
+  it("takes back its complaint after a long outage, shows no raw error, and covers no button on a phone", function()
+    local node = gateway.serve(AUCTION, { args = PAGES })
+    for i = 1, 3 do node:post(("/auction/lot%d/open"):format(i), { title = "Lamp", seconds = 3600 }) end
+    local stranger = console_page(browser:open(node.url))
+    stranger:type("#name", "..")
+    stranger:type("#password", "open sesame\n")
+    stranger:see("Choose another name", "#notice")
+    local page = enter(node.url, "ann")
+    local ann = console_page(page)
+    page:on_phone(390, "light")
+    eventually(function() return ann:count "article:not([hidden])" == 3 end, gateway.MS)
+    bid(page, "1e30")
+    assert.same({ 1, "" }, { ann:count "article input:invalid", ann:text "#notice" })
+
+    node.process:kill()
+    eventually(function() -- each round takes 31 s on the page's clock
+      page:run "const now = performance.now.bind(performance); performance.now = () => now() + 31000"
+      return ann:text "#notice":find "may be out of date"
+    end, gateway.MS)
+    assert.is_true(page:run [[scrollTo(0, document.body.scrollHeight);
+      const edge = (selector, side) => document.querySelector(selector).getBoundingClientRect()[side];
+      return edge('article:last-child button', 'bottom') <= edge('#notice', 'top')]])
+    ann:picture "auction-outage"
+    stranger:type("#password", "\n")
+    stranger:see("That did not work", "#notice")
+    node:start()
+    shows(page, "#notice", "")
+    shows(page, "#offline", "")
+  end)
+
   it("works behind nginx, through a kill of the node that serves its stream", function()
     local nodes = gateway.cluster(AUCTION, PAGES)
     local url = nginx(nodes).url

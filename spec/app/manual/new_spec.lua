@@ -103,7 +103,7 @@ describe("the application of phub new", function()
       writer:type("input", "<b>hello</b>\n")
       shows(reader, "ul", "<b>hello</b>")
       writer:type("input", " \n")
-      shows(writer, "output", "empty")
+      shows(writer, "output", "Please write something.")
     end
     local app, static = dir .. "/app.lua", "--static=" .. dir .. "/public"
     post_and_see(gateway.serve(app, { args = { static, "--dev" } }), "")

@@ -62,6 +62,8 @@ export interface EventHandlers {
   onEvent?: (name: string, data: any) => void;
   /** Events may have been lost. After a reconnect, this is called once events arrive again. */
   onMissed?: () => void;
+  /** The watch works again after an error, and `onView` has got the current view. */
+  onRecovered?: () => void;
 }
 
 /**

@@ -664,8 +664,8 @@ class Watches {
     return this.listeners.get(actor) ?? new Set();
   }
 
-  add(actor, onView, onError, { onEvent, onMissed } = {}) {
-    const listener = { onView, onError: onError ?? console.error, onEvent, onMissed };
+  add(actor, onView, onError, { onEvent, onMissed, onRecovered } = {}) {
+    const listener = { onView, onError: onError ?? console.error, onEvent, onMissed, onRecovered };
     if (!onView || Object.values(listener).some((callback) => callback != null && typeof callback !== "function")) {
       throw new TypeError("watch: a function expected");
     }
@@ -738,6 +738,12 @@ class Watches {
     for (const set of this.listeners.values()) for (const listener of set) this.forget(listener);
   }
 
+  // Reports an error after which the watch goes on.
+  fail(listener, error) {
+    listener.hasFailed = true;
+    notify(listener.onError, error);
+  }
+
   // Notes a failure after which the watch goes on, and reports it once if there has been no view for too long.
   noteFailure(actor, error, timeout) {
     for (const listener of [...this.of(actor)]) {
@@ -745,7 +751,7 @@ class Watches {
       if (performance.now() < listener.reportAt) continue;
       listener.reportAt = Infinity;
       this.forget(listener);
-      notify(listener.onError, error);
+      this.fail(listener, error);
     }
   }
 
@@ -763,17 +769,19 @@ class Watches {
     const text = stringify({ view, error }), set = this.of(actor), { login } = this.transport, { changes } = login;
     for (const listener of set) {
       if (login.changes !== changes) break; // a callback has changed the user or the claims
-      const { last, hasGap } = listener;
+      const { last, hasGap } = listener, hasRecovered = listener.hasFailed && !error;
       Object.assign(listener, { last: text, hasGap: false, reportAt: undefined });
+      if (hasRecovered) listener.hasFailed = false;
       const isDue = last !== text || listener.isStore;
-      if (isDue && error) notify(listener.onError, new PhubError(WATCH_STATUSES[error.code] ?? 500, error));
+      if (isDue && error) this.fail(listener, new PhubError(WATCH_STATUSES[error.code] ?? 500, error));
       else if (isDue) notify(listener.onView, view);
+      if (hasRecovered && set.has(listener)) notify(listener.onRecovered);
       if (hasGap && set.has(listener)) notify(listener.onMissed);
     }
   }
 
   report(actor, error) {
-    for (const { onError } of [...this.of(actor)]) notify(onError, error);
+    for (const listener of [...this.of(actor)]) this.fail(listener, error);
   }
 
   end(actor, error) {
