@@ -61,13 +61,14 @@ describe("the console of a cluster without actors", function()
     see("hall", ".place .chip.moved")
     see("cellar", ".place .chip.restarted")
     see("hall\tmoved", "table")
+    see("on request", "table")
     picture "hub"
     evaluate 'require "spec.support.inspected".open("attic", {}, "crash")'
     see "Waiting for a restart"
-    see("1 child waits (backoff)", ".problems")
+    see("1 child waits for a restart", ".problems")
     picture "problem"
     visit ""
-    click "1 child waits (backoff)"
+    click "1 child waits for a restart"
     see "Why children wait"
     see("no roof", "table")
     evaluate 'phub.stop_child("rooms", "attic")'
@@ -135,6 +136,97 @@ describe("the console of a cluster without actors", function()
     evaluate 'process.kill(process.whereis "stoker", "kill") phub.stop_child("rooms", "boiler")'
   end)
 
+  it("leads from a problem to each of its children, and to the errors of workers and temporary children", function()
+    evaluate [[
+      local inspected = require "spec.support.inspected"
+      for i = 1, 22 do inspected.open("oven" .. i, {}, "crash") end
+      local start = { "spec.support.inspected", "start_house", { "porter" } }
+      inspected.open("house", { start = start, type = "supervisor" })
+      local job = { id = "job", start = { "spec.support.inspected", "start" }, restart = "temporary" }
+      local porter = { "porter", phub.get_pid("rooms", "house").node }
+      process.register("stoker", process.spawn(function()
+        while true do
+          phub.gen_server.cast(porter, { "fail", "no `key`" })
+          phub.call("rooms", job, { "fail", "no work" })
+          process.sleep(1000)
+        end
+      end))]]
+    visit ""
+    eventually(function() return count ".problems a[href*='target=oven']" == 22 end, MS)
+    see("the worker porter of house crashes there", ".problems")
+    see("job crashes there", ".problems")
+    view:type(".problems summary", "\n")
+    picture "loops"
+    view:type(".problems details a", "\n")
+    see("no roof", ".notice.bad")
+    for id, text in pairs { house = "no `key`", job = "no work" } do
+      visit ""
+      click(id)
+      see(text, ".notice.bad")
+      see("inspected.lua:", ".notice.bad b")
+      picture("loop-" .. id)
+    end
+    evaluate [[
+      process.kill(process.whereis "stoker", "kill")
+      for i = 1, 22 do phub.stop_child("rooms", "oven" .. i) end
+      phub.stop_child("rooms", "house")]]
+  end)
+
+  it("tells the children of two hubs with one id apart, in their failures and in the tail", function()
+    evaluate [[
+      process.unlink(assert(phub.start_link { hub_id = "tents" }).pid)
+      local spec = { id = "twin", start = { "spec.support.inspected", "start" } }
+      for _, hub in ipairs { "rooms", "tents" } do
+        assert(phub.start_child(hub, spec, { awaitable = true }):await():format())
+      end
+      process.register("caller", process.spawn(function()
+        while true do
+          for _, hub in ipairs { "rooms", "tents" } do phub.call(hub, "twin", { "set", { hub } }) end
+          process.sleep(200)
+        end
+      end))]]
+    visit "tail?target=twin"
+    see("hub rooms", "table")
+    see("hub tents", "table")
+    visit "process?target=twin&hub=tents"
+    view:type("main header .button", "\n")
+    eventually(function() return count "tbody tr" > 3 end, MS)
+    assert.is_nil(view:text "table":find "rooms")
+    evaluate 'for _, hub in ipairs { "rooms", "tents" } do phub.cast(hub, "twin", { "fail", "rain in " .. hub }) end'
+    view:type("main", "/twin\n")
+    see "rain in rooms"
+    see "rain in tents"
+    picture "twins"
+    evaluate 'process.kill(process.whereis "caller", "kill")'
+  end)
+
+  it("keeps the focus and the order of equal rows through refreshes", function()
+    local function pids()
+      return view.page:run "return [...document.querySelectorAll('td:first-child code')].map(code => code.innerText)"
+    end
+    visit "processes"
+    view:focus "a[href*='target=hall']"
+    evaluate 'for i = 1, 30 do require "spec.support.inspected".open("shed" .. i) end'
+    see "shed30"
+    local shown = pids()
+    table.remove(shown, 1) -- hall has an unread message
+    local ordered = { table.unpack(shown) }
+    table.sort(ordered)
+    assert.same(ordered, shown)
+    assert.equal("hall", view:focused())
+    view:focus "a[href*='target=shed30']"
+    evaluate 'for i = 1, 29 do phub.stop_child("rooms", "shed" .. i) end'
+    view:see_no "shed1"
+    assert.equal("shed30", view:focused())
+
+    visit "hub?hub=rooms"
+    evaluate 'phub.cast("rooms", "shed30", { "fail", "once" })'
+    view:focus "tbody tr:first-child a[href*='target=shed30']"
+    evaluate 'phub.cast("rooms", "cellar", { "fail", "once" })'
+    see("cellar", "tbody tr")
+    assert.equal("shed30", view:focused())
+  end)
+
   it("shows a new hub of another node, whatever the bytes of its id, with its problems and its processes", function()
     visit ""
     evaluate([[
@@ -193,6 +285,7 @@ describe("the console of a cluster without actors", function()
     view:type(".switch input", " ")
     see('handle_call(["set",{"secret":"a  b"}])', "table")
     see("true", "table")
+    assert.equal("checkbox", view:focused())
     picture "messages"
     evaluate 'process.kill(process.whereis "caller", "kill")'
   end)

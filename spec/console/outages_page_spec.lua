@@ -120,14 +120,14 @@ describe("the console in outages", function()
 
   it("keeps a stopped node's share of the moves, and does not call that node lost", function()
     view:visit ""
-    local asked, other = asked_and_other()
+    local _, other = asked_and_other()
     view:visit "hub?hub=rooms"
     local before = eventually(moves, MS)
     nodes[other]:signal "term"
     eventually(function() return view:count ".place.up" == 1 and view:count ".place.up .chip" == ROOMS end, MS)
     eventually(function() return moves() > before end, MS)
     view:see_no(NAMES[other], ".alerts")
-    view:see("to " .. NAMES[asked], "table")
+    view:see(("because %s was stopped"):format(NAMES[other]), "table")
     view:see_no(NAMES[other] .. " was lost", "table")
   end)
 

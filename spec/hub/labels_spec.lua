@@ -301,7 +301,7 @@ describe("children that require labels", function()
     assert.equal("labels", select(2, asker:run(phub.call, "h", "c1", "add", 100)).waiting)
     assert.matches("waits for a node with the labels that it requires: no node has the label group=eu",
       select(2, command(asker, { "why", "c1" })), 1, true)
-    assert.matches(CHILDREN .. " children wait (labels)", select(2, command(asker, { "status" })), 1, true)
+    assert.matches(CHILDREN .. " children wait for a node with", select(2, command(asker, { "status" })), 1, true)
     local logged = count_logged(cluster, "no node has the label group=eu")
     assert.is_true(logged >= 1 and logged <= 4, logged) -- by each arbiter, while the node leaves and afterwards
     cluster:sleep(60000)

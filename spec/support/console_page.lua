@@ -52,6 +52,18 @@ function View:count(selector)
   return self.page:run(("return document.querySelectorAll(%q).length"):format(selector))
 end
 
+--- Gives the focus to the first element that the selector finds.
+function View:focus(selector)
+  eventually(function() return self:count(selector) > 0 end, MS)
+  self.page:run(("document.querySelector(%q).focus()"):format(selector))
+end
+
+--- The text of the element that has the focus, or else its type or tag.
+function View:focused()
+  return self.page:run [[const { tagName, type, textContent } = document.activeElement;
+    return tagName === 'A' ? textContent : type ?? tagName]]
+end
+
 --- True if the page can be scrolled sideways.
 function View:is_too_wide()
   return self.page:run "return document.documentElement.scrollWidth > document.documentElement.clientWidth"

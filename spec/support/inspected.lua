@@ -13,6 +13,8 @@ end
 
 function actions.fail(_, text) error(text) end
 
+function actions.divide(state) return state.count // state.count end
+
 function actions.refuse(_, reason) return gen_server.refusing(reason) end
 
 function actions.hang() process.sleep(3600000) end
@@ -37,6 +39,15 @@ function actions.run(state, name) return room[name](state) end
 function actions.stop(_, reason) return gen_server.stopping(reason, "bye") end
 
 function room.start(how) return gen_server.start_link(room, how) end
+
+--- A supervisor of a second one, whose worker "porter" is registered under that name.
+function room.start_house(name, is_inner)
+  local porter = { id = "porter", start = { "spec.support.inspected", "start_named", { name } } }
+  local wing = { id = "wing", type = "supervisor", start = { "spec.support.inspected", "start_house", { name, true } } }
+  return phub.supervisor.start_link { children = { is_inner and porter or wing }, max_restarts = 1000 }
+end
+
+function room.start_named(name) return gen_server.start_link(room, nil, { name = name }) end
 
 function room.init(how)
   if how == "hang" then process.sleep(3600000) end

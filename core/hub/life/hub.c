@@ -176,6 +176,7 @@ static void tick(ph_timer *t) {
   ph__meta_tick(h);
   ph__able_tick(h);
   ph__rejections_tick(h);
+  ph__crashes_expire(h);
   ph__ended_tick(h);
   ph__durable_tick(h);
   ph__place_undecided(h); /* a question or an answer may have been lost */

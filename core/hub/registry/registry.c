@@ -472,6 +472,7 @@ int ph__fact_set(ph_hub *h, ph_row *r, ph_member *owner, ph_number num, uint8_t 
     while (*at && strcmp((*at)->owner->node->name, owner->node->name) < 0) at = &(*at)->next;
     f->next = *at;
     *at = f;
+    if (r->live && owner != &h->self) r->live->source = PH_SELF;
     ph__row_decided(h, r);
   }
   if (!ph_number_eq(f->num, num)) f->last = 0;
@@ -539,8 +540,27 @@ static void cursors_pass(ph_hub *h, const ph_fact *f) {
     if (c->at == f) ph__cursor_next(h, c);
 }
 
+ph_move_cause ph__cause_of_departure(const ph_row *r, const ph_member *from) {
+  const ph_fact *pass = ph__pass_find(r, from);
+  if (from->leaving) return PH_MOVED_BY_STOP;
+  if (from->phase == PH_UNKNOWN || ph__left_out(from)) return PH_MOVED_BY_LOSS;
+  if (ph__partitioned(from)) return PH_MOVED_BY_PARTITION;
+  if (ph__drained(from)) return PH_MOVED_BY_DRAIN;
+  return pass && pass->serial ? PH_MOVED_BY_FAILURE : PH_MOVED_BY_PLACEMENT;
+}
+
+/* The index of a node that is `known` is never given to another one. */
+static void note_source(const ph_hub *h, const ph_fact *f) {
+  ph_intent *in = f->row->live;
+  in->source = PH_SELF;
+  if (f->owner == &h->self || !f->owner->node->known) return;
+  in->source = f->owner->node->index & ((1u << PH_NODE_BITS) - 1);
+  in->source_cause = ph__cause_of_departure(f->row, f->owner) & 7;
+}
+
 void ph__fact_drop(ph_hub *h, ph_fact *f) {
   ph_row *r = f->row;
+  if (r->live && f->state != PH_FACT_PASSED) note_source(h, f);
   ph_fact **at = f->state == PH_FACT_PASSED ? &r->passes : &r->facts;
   if (h->events.wanted) ph__event_pid(f, 0);
   while (*at != f) at = &(*at)->next;

@@ -20,6 +20,7 @@
 #include "base/pool.h"
 #include "base/ranges.h"
 #include "hub/host/hub.h"
+#include "hub/reports/inspect.h"
 
 enum { PH_BUCKETS = 1024, PH_ENDED_BUCKETS = 256, PH_SPOT_POOLS = 4, PH_SPOT_LEAST = 32 };
 
@@ -54,6 +55,9 @@ typedef struct ph_intent {
       is_new : 1; /* it arrived unconfirmed: a request creates its child, and no sleeper wakes */
   uint32_t is_late : 1; /* it arrived while its writer was out of view */
   uint32_t batch : 8;   /* its child is moving away in this batch: moves/pace.h; 0: it is not */
+  /* For operators: the index of the node whose fact has gone, until another node has a new one. */
+  uint32_t source : PH_NODE_BITS; /* PH_SELF: none */
+  uint32_t source_cause : 3;      /* ph_move_cause */
   /* When its arbiter accepted the start; nothing raises it later, for a stop ends no younger start.
    * 0 if it is proposed: other nodes know it by that. */
   uint64_t clock;
@@ -372,6 +376,7 @@ ph_fact *ph__pass_find(const ph_row *r, const ph_member *owner);
 int ph__pass_set(ph_hub *h, ph_row *r, ph_member *owner, ph_number num, uint64_t times,
                  uint64_t since);
 void ph__fact_drop(ph_hub *h, ph_fact *f); /* of either kind */
+ph_move_cause ph__cause_of_departure(const ph_row *r, const ph_member *from);
 void ph__facts_drop_all(ph_hub *h, ph_member *m);
 void ph__cursor_begin(ph_hub *h, ph_cursor *c); /* at the first */
 void ph__cursor_next(ph_hub *h, ph_cursor *c);

@@ -19,6 +19,8 @@ typedef struct ph_blockage {
 /* Each returns false if nothing waits for another node, and then leaves `out` undefined. */
 
 bool ph_hub_blockage(ph_hub *h, ph_blockage *out); /* of any child */
+/* Of the first child that will save, on a node that keeps states in memory. */
+bool ph_hub_coming_blockage(ph_hub *h, ph_blockage *out);
 /* Too few nodes are in view for the quorum strategy. */
 bool ph_hub_quorum_blockage(ph_hub *h, ph_blockage *out);
 /* Of one child, which need not exist yet. is_durable: the request has a durable spec.

@@ -104,6 +104,7 @@ local function show_text(found, has_path)
   end
   for _, child in ipairs(found.resting) do
     say("hub %s: %s %s", child.hub, child.id, child.why)
+    if child.state_error then say("its saved state cannot be read: %s", child.state_error) end
     say_contents(child)
   end
 end

@@ -8,11 +8,21 @@ local out = require "phub.command.base.print"
 local sorted_keys = require "phub.internal.sorted_keys"
 
 local OTHERS_MS = 3000 -- for the other nodes to report their problems
+local NAMED_CHILDREN = 10
 
 local function describe(hub)
   local parts = {}
   for _, why in ipairs(sorted_keys(hub.waiting)) do parts[#parts + 1] = ("%d %s"):format(hub.waiting[why], why) end
   return parts[1] and table.concat(parts, ", ") or "-"
+end
+
+---@param problem phub.problem
+local function show_children(problem)
+  local ids = problem.children or {}
+  if not ids[1] or ids[1] == problem.child and not ids[2] then return end
+  local rest = math.max(#ids - NAMED_CHILDREN, 0) + (problem.unlisted or 0)
+  local named = table.concat(ids, ", ", 1, math.min(#ids, NAMED_CHILDREN))
+  out.line(out.plain("  children: " .. named .. (rest > 0 and (" and %d more (see --json)"):format(rest) or "")))
 end
 
 -- Problems with the same advice are adjacent, and share it.
@@ -22,6 +32,7 @@ local function show_problems(problems)
   for i, problem in ipairs(problems) do
     local nodes = problem.nodes and (" [%s]"):format(table.concat(problem.nodes, ", ")) or ""
     out.line(out.plain((problem.hub and ("hub %s: "):format(problem.hub) or "") .. problem.text .. nodes))
+    show_children(problem)
     if problem.advice ~= (problems[i + 1] or {}).advice then out.line("  " .. out.plain(problem.advice)) end
   end
 end

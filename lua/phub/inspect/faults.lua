@@ -13,6 +13,11 @@ local ASK_MS = 300
 ---@field node string  likewise
 ---@field error? string  likewise; nil if the child had run for long, or has since
 ---@field place? string  "FILE:LINE"
+---@field worker? string  that has had the error, under the child's supervision
+
+---@class phub.fault_series : phub.rejection  of one child
+---@field count integer  of its faults in a row
+---@field age_ms integer  of the last one
 
 ---@param hub_id string
 ---@param id string
@@ -25,12 +30,16 @@ function faults.here(hub_id, id)
       found.time = math.max(found.time, event.time)
     end
   end
-  local last = core.child_last_fault(hub_id, id)
+  local all = core.hub_crashes(hub_id, 1, id)
+  all[#all + 1] = core.child_last_fault(hub_id, id)
+  table.sort(all, function(a, b) return a.age_ms < b.age_ms end)
+  local last = all[1]
   if last then
-    found.count = math.max(found.count, last.count)
+    found.count = last.worker and last.count or math.max(found.count, last.count)
     found.time = core.wall() - last.age_ms
     found.error = last.reason ~= nil and core.text(last.reason) or nil
     found.place = found.error and causes.place_of(last.reason)
+    found.worker = last.worker
   end
   return found.count > 0 and found
 end

@@ -7,6 +7,8 @@ local groups = {}
 ---@field cause phub.cause  with the error of the example
 ---@field count integer
 ---@field example string  the id of one child
+---@field children? string[]  the ids of all
+---@field unlisted? integer  see phub.problem
 
 local FORMATS = {
   suspended = { one = "%s is suspended in the %s `%s`%s", several = "%d %ss `%s` are suspended%s (for example %s)" },
@@ -19,16 +21,24 @@ local FORMATS = {
 ---@param other phub.inspect.group|phub.problem
 function groups.merge(group, other)
   group.count = group.count + other.count
+  if group.children or other.children then
+    group.children = group.children or { group.example }
+    for _, id in ipairs(other.children or { other.example }) do
+      if id ~= group.children[#group.children] then table.insert(group.children, id) end
+    end
+  end
+  if other.unlisted then group.unlisted = (group.unlisted or 0) + other.unlisted end
   if group.example <= other.example then return end
   group.example = other.example
   group.cause = other.cause
 end
 
+--- The failures of one child must be added in a row.
 ---@param by_key table<string, phub.inspect.group>
 ---@param id string
 ---@param cause phub.cause
 function groups.add(by_key, id, cause)
-  local new = { cause = cause, count = 1, example = id }
+  local new = { cause = cause, count = 1, example = id, children = { id } }
   if by_key[cause.key] then groups.merge(by_key[cause.key], new) else by_key[cause.key] = new end
 end
 

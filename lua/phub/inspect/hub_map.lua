@@ -1,6 +1,5 @@
 -- The console's view of a hub: its nodes, some children of each, and the latest moves and restarts.
 -- The questions are { "hub_map", name, arguments... }.
-local absences = require "phub.peer.absences"
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local inspect = require "phub.inspect.answers"
@@ -12,16 +11,14 @@ local hub_map = {}
 local ASK_MS, READ_MS = 700, 8000
 local MAX_IDS = 60 -- for each place
 local MAX_EVENTS = 50
-local TAKEOVER_MS = 20000 -- after a loss, which includes the wait for its leases
-local NOTICE_MS = 500 -- by which a hub may learn of a loss before Lua does
 
 ---@class phub.hub_map.event
 ---@field kind "moved"|"restarted"
 ---@field id string
 ---@field is_cut? true  the id is longer
 ---@field node string
----@field from? string  the node that has handed the child over, if one has
----@field lost? string  the node after whose loss the child has started here, without a handover
+---@field from? string  the node that the child has left, if its new node has seen it there
+---@field cause? "placement"|"loss"|"stop"|"drain"|"partition"|"failure"|"request"  why; 0.10.0 sends none
 ---@field time integer  ms since 1970
 ---@field age_ms integer
 
@@ -49,16 +46,6 @@ end
 ---@return string[]
 function hub_map.names() return sorted_keys(find_hubs()) end
 
--- The registry does not remember where a child has run, so a takeover is known by its time.
----@param time integer
----@return string?
-local function node_lost_before(time)
-  for _, loss in ipairs(absences.list) do
-    local is_over = time > math.min(loss.time + TAKEOVER_MS, loss.back_at or math.huge)
-    if not loss.is_meant and time >= loss.time - NOTICE_MS and not is_over then return loss.name end
-  end
-end
-
 ---@param hub_id string
 ---@return { events: phub.hub_map.event[], moves: integer, restarts: integer, incarnation: string }|false
 function hub_map.events_here(hub_id)
@@ -66,7 +53,6 @@ function hub_map.events_here(hub_id)
   if not events then return false end
   for _, event in ipairs(events) do
     event.node = core.node_self()
-    if event.kind == "moved" and not event.from then event.lost = node_lost_before(event.time) end
     event.age_ms = core.wall() - event.time
   end
   return { events = events, moves = moves, restarts = restarts, incarnation = overview.INCARNATION }

@@ -52,6 +52,7 @@ local metrics = {}
 ---@field refused boolean  the hub runs nothing on this node, because it does not belong to the cluster that it reaches
 ---@field founding? { needed: integer, present: integer }  while there are too few members to found the cluster
 ---@field blockage? phub.blockage  while children wait for other nodes
+---@field coming_blockage? phub.blockage  while the first child that saves would wait
 ---@field awaits_upgrade boolean  members of 0.10.0 have no voters yet, so the hub is refused
 ---@field counters { name: string, help: string, value: integer }[]  those of core/hub/reports/stats.h
 ---@field calls phub.histogram

@@ -27,6 +27,7 @@ local zone_problems = require "phub.inspect.zone_problems"
 ---@field advice? string  instead of that of its kind
 ---@field count? integer  of nodes, states or children; default 1
 ---@field child? string  an id in the text
+---@field children? string[]  the ids of all that have the problem
 ---@field cause? phub.cause  of a group of actors
 ---@field example? string  the id of one of them
 ---@field waiting? string  what the children wait for
@@ -41,6 +42,8 @@ local zone_problems = require "phub.inspect.zone_problems"
 ---@field find fun(facts: phub.problem.facts, report: fun(finding: phub.problem.finding))
 
 local NAMED_CHILDREN = 10
+local AWAITED = { backoff = "a restart", labels = "a node with the required labels", node_down = "a node",
+  partitioned = "a quorum", state = "a state" }
 
 local FULL_ADVICE = "Enlarge the disk or free some space, because no idempotency key expires meanwhile. " ..
   "`phub ps --stored` shows what fills it. Against stored replies, return less from keyed calls, or shorten the " ..
@@ -265,7 +268,7 @@ local OF_HUBS = {
   },
   {
     name = "missing_voters", severity = "warning",
-    advice = "Start each node, or run `phub forget NODE` if it is gone for good. If a majority is gone " ..
+    advice = "Start each absent node, or run `phub forget NODE` if it is gone for good. If a majority is gone " ..
       "for good, run `phub reset-cluster-size SIZE`.",
     find = function(facts, report) report_nodes(report, "misses the vote of %s", facts.missing_voters) end,
   },
@@ -308,12 +311,13 @@ local OF_HUBS = {
   resources.offload_full,
   {
     name = "absent_members", severity = "warning", allows_stop = true,
-    advice = "Start each node, or run `phub forget NODE` if it is gone for good.",
+    advice = "Start each lost node, or run `phub forget NODE` if it is gone for good.",
     find = function(facts, report)
       if facts.refused then return end
       local absent = core.hub_absent_members(facts.hub)
       for _, name in ipairs(facts.missing_voters) do absent[name] = nil end
       report_nodes(report, "has lost %s", sorted_keys(absent))
+      if not next(absent) then report_blockage(report, "missing_nodes", facts.coming_blockage) end
     end,
   },
   {
@@ -328,6 +332,7 @@ local OF_HUBS = {
     end,
   },
   rejections.failing_children,
+  rejections.crash_loop,
   rejections.failing_moves,
   troubles.stuck_callback,
   troubles.growing_mailbox,
@@ -346,10 +351,10 @@ local OF_HUBS = {
     name = "waiting_children", severity = "warning", is_shared = true, allows_stop = true,
     advice = "`phub ps` lists the children, and `phub why ID` gives the reason.",
     find = function(facts, report)
-      for _, reason in ipairs { "backoff", "labels", "node_down", "partitioned", "state" } do
+      for _, reason in ipairs(sorted_keys(AWAITED)) do
         local n = facts.waiting[reason]
         if n then
-          report { text = ("%s (%s)"):format(counted(n, "child waits", "children wait"), reason), count = n,
+          report { text = ("%s for %s"):format(counted(n, "child waits", "children wait"), AWAITED[reason]), count = n,
             waiting = reason }
         end
       end

@@ -21,6 +21,7 @@ local problems = {}
 ---@field advice string
 ---@field count integer
 ---@field allows_stop? true  `phub ready` ignores it
+---@field unlisted? integer  children beyond `children`, which has about 16 KiB from each node
 ---@field hub? string  nil: it concerns a node as a whole
 ---@field nodes? string[]  that have the problem; nil: it concerns the whole hub, or the text names the node
 
@@ -33,6 +34,8 @@ local problems = {}
 ---@field labels? phub.labels
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
+
+local LISTED_BYTES = 16384
 
 local RANKS = {}
 for rank, kind in ipairs(kinds) do RANKS[kind.name] = rank end
@@ -54,6 +57,20 @@ local function gather_facts(waiting)
   return all
 end
 
+---@param ids? string[]
+---@return string[]? listed
+---@return integer? unlisted
+local function list_children(ids)
+  if not ids then return nil end
+  local listed, room = {}, LISTED_BYTES
+  for i, id in ipairs(ids) do
+    room = room - #id - 1
+    if room < 0 then return listed, #ids - #listed end
+    listed[i] = id
+  end
+  return listed
+end
+
 --- The problems of this node's hubs.
 ---@param waiting table<string, table<string, integer>>  children by hub and reason. Counting takes time, so the caller does it
 ---@return phub.problem[]
@@ -62,7 +79,9 @@ function problems.here(waiting)
   for _, facts in ipairs(gather_facts(waiting)) do
     for _, kind in ipairs(kinds) do
       kind.find(facts, function(found)
+        local children, unlisted = list_children(found.children)
         list[#list + 1] = {
+          children = children, unlisted = unlisted,
           kind = kind.name, severity = kind.severity, hub = facts.hub.hub_id, text = found.text,
           advice = found.advice or kind.advice, count = found.count or 1, child = found.child, waiting = found.waiting,
           cause = found.cause, example = found.example, allows_stop = kind.allows_stop or kind.only_asked_node,
@@ -134,6 +153,7 @@ local function of_hubs(reports)
   end
   for _, problem in pairs(merged) do
     problem.child = problem.child or problem.example -- the merge has chosen the example
+    if problem.children then table.sort(problem.children) end
     list[#list + 1] = problem
   end
   return list
@@ -162,7 +182,7 @@ local function add_nodes(list, reports, errors)
       add("refused", ("%s is refused: its release of phub is too old"):format(name),
         "Upgrade that node, one release at a time.")
     else
-      add("silent_node", ("%s does not answer (%s)"):format(name, err.code),
+      add("silent_node", name .. " does not answer",
         "Check whether the node is down or overloaded. If Lua code blocks the node, its log names the place.")
     end
   end

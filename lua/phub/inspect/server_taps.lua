@@ -28,9 +28,12 @@ local attached = {} ---@type phub.tail.tap[]  replaced, never changed, because a
 local Callback = {}
 Callback.__index = Callback
 
+---@param filter phub.tail.filter
 ---@param view phub.processes.view
 ---@return boolean
-local function is_target(target, pid, view)
+local function is_target(filter, pid, view)
+  if filter.hub and filter.hub ~= view.hub then return false end
+  local target = filter.target --[[@as string]]
   if view.id == target or core.whereis(target) == pid then return true end
   local node, serial = targets.parse_pid(target)
   return node == core.node_self() and core.process_of_serial(serial) == pid
@@ -45,7 +48,7 @@ local function begin(message, name, sender)
   local view = core.process_view(pid)
   local self = { taps = {}, has_args = false }
   for _, tap in ipairs(attached) do
-    if is_target(tap.filter.target, pid, view) then
+    if is_target(tap.filter, pid, view) then
       table.insert(self.taps, tap)
       self.has_args = self.has_args or tap.filter.has_args == true
     end

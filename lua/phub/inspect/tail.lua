@@ -3,6 +3,7 @@
 -- For each reader, a node has a *tap*: an observer with a bounded list of lines. The reader fetches the lines, so a slow
 -- reader finds the list full, and a count of what it has lost. The node that the command has asked renews the taps of all
 -- nodes for as long as it can reach the command.
+local actor_names = require "phub.internal.actor_names"
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local leaving = require "phub.internal.leaving"
@@ -19,6 +20,7 @@ local POLL_MS = 20
 
 ---@class phub.tail.filter
 ---@field target? string  a type, the id of an actor or another child, a registered name or a pid
+---@field hub? string  of a child with that id
 ---@field has_args? boolean
 
 ---@class phub.tail.line
@@ -74,7 +76,10 @@ function tail.set_actors(source) actors = source end
 
 ---@param filter phub.tail.filter
 ---@return boolean
-local function wants_actors(filter) return actors ~= nil and (not filter.target or actors.has_target(filter.target)) end
+local function wants_actors(filter)
+  if not actors or filter.hub and filter.hub ~= actor_names.HUB then return false end
+  return not filter.target or actors.has_target(filter.target)
+end
 
 -- The source may change, because a node can join before its program has defined the target's type.
 function Tap:attach()

@@ -200,12 +200,10 @@ trial.rejected_children = {
         report { text = text, child = verdict.example, advice = choose_way_back() .. IF_MEANT }
       end
     end
-    for _, rejection in ipairs(core.hub_rejections(facts.hub)) do
-      if rejection.fault == "capture" then
-        local finding = rejections.to_finding(rejection, "rejects")
-        finding.advice = CAPTURE:format(core.node_self())
-        report(finding)
-      end
+    local function is_capture(rejection) return rejection.fault == "capture" end
+    for _, finding in ipairs(rejections.to_findings(core.hub_rejections(facts.hub), "rejects", is_capture)) do
+      finding.advice = CAPTURE:format(core.node_self())
+      report(finding)
     end
     if renamed and facts.hub.hub_id == ACTORS_HUB then
       report { text = renamed.text, child = renamed.child, advice = choose_way_back() .. IF_MEANT }

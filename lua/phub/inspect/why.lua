@@ -234,17 +234,18 @@ local FOR_A_NODE = {
 local function with_reason(text, reason) return reason and ("%s: %s"):format(text, reason) or text end
 
 ---@param sleeper phub.why.holder|phub.why.answer
+---@param omits_times? boolean
 ---@return string
-local function sleep_text(sleeper)
-  if not sleeper.wakes then return " until its next message" end
+local function sleep_text(sleeper, omits_times)
+  if omits_times or not sleeper.wakes then return " until its next message" end
   return (" until %s or its next message"):format(timestamp.in_zone(sleeper.wakes * 1000))
 end
 
-local function holder_text(holder)
+local function holder_text(holder, omits_times)
   local text = (holder.reason and AFTER_A_FAILURE[holder.state] or ON_A_NODE[holder.state]):format(holder.node)
-  if holder.started then return text .. " since " .. timestamp.in_zone(holder.started * 1000) end
+  if holder.started and not omits_times then return text .. " since " .. timestamp.in_zone(holder.started * 1000) end
   if holder.silent then return text .. ", as that node has last said: it does not answer now" end
-  if holder.state == "asleep" then return text .. sleep_text(holder) end
+  if holder.state == "asleep" then return text .. sleep_text(holder, omits_times) end
   return with_reason(text, holder.reason)
 end
 
@@ -269,16 +270,17 @@ local function load_text(holder)
 end
 
 ---@param answer phub.why.answer
+---@param omits_times? boolean
 ---@return string
-local function child_text(answer)
+local function child_text(answer, omits_times)
   local blocked = answer.database and "waits for the database: " .. answer.database
   if blocked and not answer.nodes[1] then return blocked end
   if answer.waiting == "asleep" and not answer.nodes[1] then
-    return "is asleep in the database" .. sleep_text(answer)
+    return "is asleep in the database" .. sleep_text(answer, omits_times)
   end
   local parts = {}
   for _, holder in ipairs(answer.nodes) do
-    parts[#parts + 1] = holder_text(holder) .. load_text(holder)
+    parts[#parts + 1] = holder_text(holder, omits_times) .. load_text(holder)
     if holder.once then extension.explain_instance(holder.once, parts) end
   end
   if answer.reason == NO_DATABASE and not parts[1] then return "waits, as " .. NO_DATABASE end
@@ -305,11 +307,21 @@ end
 
 --- What follows the child's id in a sentence.
 ---@param answer phub.why.answer
+---@param omits_times? boolean  of the start and of a sleeper's timer, which a browser shows in its own zone
 ---@return string
-function why.text(answer)
-  local parts = { child_text(answer) }
+function why.text(answer, omits_times)
+  local parts = { child_text(answer, omits_times) }
   if answer.tasks then extension.explain_tasks(answer.tasks, parts) end
   return table.concat(parts, "; ")
+end
+
+--- True if the child waits for anything but its next message, even though it may run or sleep.
+---@param answer phub.why.answer
+---@return boolean
+function why.is_hindered(answer)
+  local is_waiting = answer.waiting ~= nil and answer.waiting ~= "asleep"
+  local is_silent = answer.nodes[1] and answer.nodes[1].silent
+  return (is_waiting or is_silent or answer.blockage or answer.database or answer.transfer or answer.reason) ~= nil
 end
 
 return why

@@ -37,7 +37,7 @@ end
 ---@param name string
 ---@param has_left? boolean  true if the node has stopped gracefully
 function monitors.notify(event, name, has_left)
-  if event == "nodedown" then absences.add(name, has_left == true) else absences.note_return(name) end
+  if event == "nodedown" then absences.add(name, has_left == true) else absences.remove(name) end
   for leavers in pairs(leaver_sets) do leavers[name] = has_left or nil end
   for _, monitor in pairs(by_ref) do
     table.insert(monitor.queue, { event, name })

@@ -232,6 +232,7 @@ static int push_hub_stats(lua_State *L) {
   set_cluster(L, h);
   set_blockage(L, h, "quorum_blockage", ph_hub_quorum_blockage);
   set_blockage(L, h, "blockage", ph_hub_blockage);
+  set_blockage(L, h, "coming_blockage", ph_hub_coming_blockage);
   set_kept(L, h);
   set_zones(L, h);
   set_stats(L, ph_hub_stats_of(h));

@@ -394,6 +394,11 @@ static int push_supervised(lua_State *L) {
 /* hub_recent(hub) -> { phub.hub_map.event... }, moves, restarts of this node; nothing without the
  * hub */
 static int push_recent(lua_State *L) {
+  static const char *const causes[] = {
+      [PH_MOVED_BY_PLACEMENT] = "placement", [PH_MOVED_BY_LOSS] = "loss",
+      [PH_MOVED_BY_STOP] = "stop",           [PH_MOVED_BY_DRAIN] = "drain",
+      [PH_MOVED_BY_PARTITION] = "partition", [PH_MOVED_BY_FAILURE] = "failure",
+      [PH_MOVED_BY_REQUEST] = "request"};
   const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   if (!hub) return 0;
   const ph_recent *recent = ph_hub_recent(hub->h);
@@ -406,6 +411,7 @@ static int push_recent(lua_State *L) {
     lua_setfield(L, -2, "id");
     set_flag(L, "is_cut", event->is_cut);
     lph_field(L, "from", event->from[0] ? event->from : NULL);
+    lph_field(L, "cause", event->from[0] ? causes[event->cause] : NULL);
     set_integer(L, "time", event->wall);
     append(L);
   }

@@ -13,11 +13,6 @@ static const char *const FAULTS[PH_FAULTS] = {
     [PH_FAULT_CRASH] = "crash",     [PH_FAULT_HANDOVER] = "handover",
     [PH_FAULT_NEWER] = "newer"};
 
-typedef struct group {
-  ph_rejection example;
-  lua_Integer count;
-} group;
-
 void lph_set_rejection(lua_State *L, const ph_rejection *x) {
   lph_field(L, "fault", FAULTS[x->fault]);
   lua_pushlstring(L, x->id.p, x->id.n);
@@ -28,33 +23,33 @@ void lph_set_rejection(lua_State *L, const ph_rejection *x) {
 }
 
 /* [-0, +1] */
-static void push_group(lua_State *L, const group *g) {
-  lua_createtable(L, 0, 5);
-  lua_pushboolean(L, g->example.effect == PH_EFFECT_OUTAGE);
+static void push_fault(lua_State *L, const ph_rejection *x) {
+  lua_createtable(L, 0, 6);
+  lua_pushboolean(L, x->effect == PH_EFFECT_OUTAGE);
   lua_setfield(L, -2, "is_outage");
-  lua_pushinteger(L, g->count);
+  lph_set_rejection(L, x);
+}
+
+/* `age` is in ns. */
+static void set_series(lua_State *L, uint32_t count, uint64_t age) {
+  lua_pushinteger(L, count);
   lua_setfield(L, -2, "count");
-  lph_set_rejection(L, &g->example);
+  lua_pushinteger(L, (lua_Integer)(age / PH_MS(1)));
+  lua_setfield(L, -2, "age_ms");
 }
 
 static int push_rejections(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
-  group groups[2 * PH_FAULTS] = {0};
   ph_index_iter it = {0};
-  for (ph_rejection x; hub && ph_hub_next_rejection(hub->h, &it, &x);) {
-    group *g = &groups[2 * x.fault + (x.effect == PH_EFFECT_OUTAGE)];
-    if (g->count++ == 0) g->example = x;
-  }
   lua_newtable(L);
-  for (const group *g = groups; g < groups + 2 * PH_FAULTS; g++) {
-    if (g->count == 0) continue;
-    push_group(L, g);
+  for (ph_rejection x; hub && ph_hub_next_rejection(hub->h, &it, &x);) {
+    push_fault(L, &x);
     lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
   }
   return 1;
 }
 
-/* hub_rejections(hub) -> phub.rejection[], one for each fault and effect */
+/* hub_rejections(hub) -> phub.rejection[], in no order */
 static int hub_rejections(lua_State *L) {
   return lph_resting(lph_get(L), L, push_rejections);
 }
@@ -63,9 +58,9 @@ static int push_rejection(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   size_t len;
   const char *id = luaL_checklstring(L, 2, &len);
-  group g = {.count = 1};
-  if (!hub || !ph_hub_rejection_of(hub->h, id, len, &g.example)) return 0;
-  push_group(L, &g);
+  ph_rejection x;
+  if (!hub || !ph_hub_rejection_of(hub->h, id, len, &x)) return 0;
+  push_fault(L, &x);
   return 1;
 }
 
@@ -80,16 +75,40 @@ static int push_last_fault(lua_State *L) {
   const char *id = luaL_checklstring(L, 2, &len);
   ph_last_fault last;
   if (!hub || !ph_hub_last_fault(hub->h, id, len, &last)) return 0;
-  push_group(L, &(group){.example = last.rejection, .count = last.count});
-  lua_pushinteger(L, (lua_Integer)(last.age / PH_MS(1)));
-  lua_setfield(L, -2, "age_ms");
+  push_fault(L, &last.rejection);
+  set_series(L, last.count, last.age);
   return 1;
 }
 
-/* child_last_fault(hub, id) -> phub.rejection with `age_ms`, whose `count` is of the child's faults
- * in a row; or nothing */
+/* child_last_fault(hub, id) -> phub.fault_series, or nothing */
 static int child_last_fault(lua_State *L) {
   return lph_resting(lph_get(L), L, push_last_fault);
+}
+
+static int push_crashes(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_Integer least = luaL_checkinteger(L, 2);
+  size_t len;
+  const char *id = luaL_optlstring(L, 3, NULL, &len);
+  ph_index_iter it = {0};
+  lua_newtable(L);
+  for (ph_crash_series s; hub && ph_hub_next_crashes(hub->h, &it, &s);) {
+    if (s.count < least || (id && !ph_key_is(&s.id, id, len))) continue;
+    push_fault(L, &(ph_rejection){.id = s.id, .fault = PH_FAULT_CRASH, .reason = s.reason});
+    set_series(L, s.count, s.age);
+    if (s.worker.n > 0) {
+      lua_pushlstring(L, s.worker.p, s.worker.n);
+      lua_setfield(L, -2, "worker");
+    }
+    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+  }
+  return 1;
+}
+
+/* hub_crashes(hub, least[, id]) -> phub.fault_series[] of temporary children and of workers, with
+ * at least so many crashes */
+static int hub_crashes(lua_State *L) {
+  return lph_resting(lph_get(L), L, push_crashes);
 }
 
 static int hub_has_raised_versions(lua_State *L) {
@@ -160,12 +179,9 @@ static int hub_slow_starts(lua_State *L) {
   return lph_resting(lph_get(L), L, push_starts);
 }
 
-const luaL_Reg lph_rejection_functions[] = {{"hub_rejections", hub_rejections},
-                                            {"child_rejection", child_rejection},
-                                            {"child_last_fault", child_last_fault},
-                                            {"hub_has_raised_versions", hub_has_raised_versions},
-                                            {"hub_unloadable", hub_unloadable},
-                                            {"hub_absent_members", hub_absent_members},
-                                            {"hub_slow_starts", hub_slow_starts},
-                                            {"hub_blockers", hub_blockers},
-                                            {NULL, NULL}};
+const luaL_Reg lph_rejection_functions[] = {
+    {"hub_rejections", hub_rejections},     {"child_rejection", child_rejection},
+    {"child_last_fault", child_last_fault}, {"hub_has_raised_versions", hub_has_raised_versions},
+    {"hub_unloadable", hub_unloadable},     {"hub_absent_members", hub_absent_members},
+    {"hub_slow_starts", hub_slow_starts},   {"hub_blockers", hub_blockers},
+    {"hub_crashes", hub_crashes},           {NULL, NULL}};

@@ -92,54 +92,44 @@ describe("the console in incidents", function()
     view:see("This was discarded", "dialog")
   end)
 
-  it("shows values exactly in a result, the state, rows, the history, the list and the tail", function()
-    local function see_exactly(selector)
-      view:see('"a   b\\u00a0"', selector)
-      view:see('"$bytes":', selector)
-      view:see("9223372036854775807", selector)
-    end
-    local tail = console_page(browser:open(console.url .. "/#/tail?target=job:exact"))
-    tail:see "Waiting for methods"
-    assert.equal(0, tail:count ".switch input:checked")
-    tail:type(".switch input", " ")
-    eventually(function()
-      console:ask("call", { id = "job:exact", method = "keep", args = '"p  q"', key = tostring {} .. os.clock() })
-      return tail:text():find('keep("p  q")', 1, true)
-    end, MS)
-    tail:see '["p  q",{"$lua":"inf"},{"$lua":"nan"},3.0]'
-    tail:picture "tail"
-    view:visit "actor?id=job:exact"
-    review_call("keep", '["a   b\\u00a0", {"$bytes": "ff"}, 9223372036854775807]')
-    confirm()
-    view:see("has returned", "dialog")
-    see_exactly "dialog"
-    assert.matches('"inf".*"nan".*3%.0', view:text "dialog")
-    view:picture "result"
-    view:click "Close"
-    see_exactly ".state"
-    view:click "Rows"
-    see_exactly "table"
-    view:click "History"
-    see_exactly "table"
-    view:picture "history"
-    for name, value in pairs { text = '"10005"', number = "10005", spaces = '"x  y"' } do
-      console:ask("call", { id = "job:" .. name, method = "keep", args = value, key = "k" })
-    end
-    view:visit "actors?type=job"
-    for _, row in ipairs { 'text\t0\t"10005"', "number\t0\t10005", 'spaces\t0\t"x  y"' } do
-      eventually(function() return view:text():gsub("%s*\t%s*", "\t"):find(row, 1, true), view:text() end, MS)
-    end
-    view:picture "list"
+  it("has a problem for each cause of failing casts, which leads to all senders", function()
+    for _, id in ipairs { "job:inn", "job:mill" } do cast(id, "order", "flour") end
+    cast("job:inn", "bill", "beer")
+    view:visit ""
+    view:see("2 casts job.reject keep failing", ".problems")
+    view:see("Sent by job:inn, job:mill", ".problems")
+    view:see("job.bounce keeps failing at spec/app/support/" .. place_of "the bug of bounce", ".problems")
+    view:see("job.reject have failed", ".problems")
+    assert.is_nil(view:text ".problems":find "`")
+    view:picture "casts"
+    local status = commands.phub { "status", "--at", node.name }
+    status:wait(MS)
+    assert.matches("children: job:inn, job:mill\n.*job:inn has a failing cast `job.bounce`", status.out)
+    view:click "job:mill"
+    view:see("no stock of flour", ".casts")
   end)
 
-  it("marks what the history has shortened, and passes no table off as a string", function()
-    local list = "[" .. ('"abcdefghij",'):rep(30) .. "1]"
-    for i, args in ipairs { '"whole..."', ('"%s"'):format(("x"):rep(200)), list } do
-      console:ask("call", { id = "job:large", method = "keep", args = args, key = "k" .. i })
+  it("shows its own changes at once, and refuses a list as a state", function()
+    console:ask("call", { id = "job:diary", method = "keep", args = '"a   b\\u00a0"', key = "k" })
+    view:visit "actor?id=job:diary&tab=rows"
+    view:see('"a   b\\u00a0"', "table")
+    review_call("keep", '"second"')
+    confirm()
+    view:see("notes 2", ".bar")
+    view:see('"second"', "table")
+    view:click "Close"
+    view:click "State"
+    for _, case in ipairs { { "[1,2]", "must be an object", "Cancel" }, { '{"done": 77}', "is replaced", "Close" } } do
+      local text, outcome, button = table.unpack(case)
+      view:click "Edit"
+      view.page:run(("document.querySelector('textarea').value = %q"):format(text))
+      view:click "Review"
+      confirm()
+      view:see(outcome, "dialog")
+      assert.is_nil(view:text "dialog":find "invalid_argument")
+      view:click(button)
     end
-    view:visit "actor?id=job:large&tab=history"
-    view:see('{"abcdefghij", ', "ins")
-    assert.same({ 2, 1 }, { view:count "ins .cut", view:count "del .cut" })
+    view:see('"done": 77', ".state")
   end)
 
   it("makes a refused call again, and names the error of a call that suspends its actor", function()
@@ -162,7 +152,7 @@ describe("the console in incidents", function()
     local zone = { timezoneId = "Asia/Tokyo" }
     view.page:ask("/goog/cdp/execute", { cmd = "Emulation.setTimezoneOverride", params = zone })
     view:visit "process?target=sleeper:a"
-    view:see("is asleep in the database until ", ".notice")
+    view:see("is asleep in the database until its next message", ".notice")
     local wakes = console:ask("inspect", { target = "sleeper:a", hub = "", path = "", skip = 0 }).resting[1].wakes
     view:see(os.date("!%Y-%m-%d %H:%M:%S", wakes + 9 * 3600), ".notice")
     view:see("ring", "table")

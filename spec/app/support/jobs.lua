@@ -18,6 +18,10 @@ function Job.order(_, label) Job("clerk", { cast = true }):reject(label) end
 
 function Job.reject(_, label) error("no stock of " .. label) end -- the bug of reject
 
+function Job.bill(_, label) Job("cashier", { cast = true }):bounce(label) end
+
+function Job.bounce(_, label) error("no money for " .. label) end -- the bug of bounce
+
 function Job:count()
   self.done = self.done + 1
   return self.done

@@ -250,12 +250,12 @@ end
 ---@field owner? string  of a task
 ---@field unrestored? string[]  see outbox.unrestored_targets
 ---@field failing_casts integer
----@field cast_cause? phub.cause  of the oldest of them, if that is for a method
+---@field cast_causes phub.cause[]  of each of them
 ---@field backlog? phub.once.backlog
 
 local function cause_of_cast(self, item)
   local name = timeline.method_name(self, values.id_of(item.message.to), item.message.body)
-  return name and causes.new("cast", name, item.failure)
+  return causes.new("cast", name or "handle_cast", item.failure)
 end
 
 ---@return phub.once.stuck?
@@ -264,12 +264,13 @@ local function describe_stuck(self)
   local unrestored = outbox.unrestored_targets(self)
   local long_outbox = backlog.is_long(self) and backlog.describe(self) or nil
   if not (cause or casts[1] or unrestored[1] or long_outbox) then return nil end
-  local task = self.host.describe_task(self.state)
+  local task, cast_causes = self.host.describe_task(self.state), {}
+  for i, item in ipairs(casts) do cast_causes[i] = cause_of_cast(self, item) end
   return {
     hub = self.hub, id = self.id, owner = task and task.owner, unrestored = unrestored[1] and unrestored,
     suspended = cause ~= nil, cause = cause, attempts = cause and self.journal.head.attempts,
     run = cause and run_ids.of_callback(self),
-    failing_casts = #casts, cast_cause = casts[1] and cause_of_cast(self, casts[1]), backlog = long_outbox,
+    failing_casts = #casts, cast_causes = cast_causes, backlog = long_outbox,
   }
 end
 

@@ -27,32 +27,34 @@ local SHORTEN_KEYS = "Have callers send a shorter `Phub-Key-Lifetime` (in Lua: `
 ---@param several string
 local function report_children(report, ids, one, several)
   for i = 1, math.min(#ids, NAMED_CHILDREN) do report { text = ids[i] .. " " .. one, child = ids[i] } end
-  local rest = #ids - NAMED_CHILDREN
-  if rest == 1 then report { text = "1 more child " .. one } end
-  if rest > 1 then report { text = ("%d more children %s"):format(rest, several), count = rest } end
+  local rest = table.move(ids, NAMED_CHILDREN + 1, #ids, 1, {})
+  if not rest[1] then return end
+  local text = rest[2] and ("%d more children %s"):format(#rest, several) or "1 more child " .. one
+  report { text = text, count = #rest, children = rest }
 end
 
--- Reports actors by cause, and returns the ids of the other children, whose callbacks have no names.
+-- Reports children by cause, and returns the ids of those that have a further failure.
 ---@param report fun(finding: phub.problem.finding)
----@param kind string
+---@param kind "suspended"|"failing_casts"
 ---@param children phub.once.stuck[]
----@param field "cause"|"cast_cause"
 ---@return string[]
-local function report_groups(report, kind, children, field)
-  local by_key, is_reported, others = {}, {}, {}
+local function report_groups(report, kind, children)
+  local by_key, is_other = {}, {}
   for _, child in ipairs(children) do
-    local cause = child[field]
-    if cause and cause.what ~= "callback" then groups.add(by_key, child.id, cause) end
+    for _, cause in ipairs(kind == "suspended" and { child.cause } or child.cast_causes) do
+      local has_name = cause.what ~= "callback"
+      if has_name then groups.add(by_key, child.id, cause) else is_other[child.id] = true end
+    end
   end
   for rank, group in ipairs(groups.sorted(by_key)) do
-    if rank > NAMED_CAUSES then break end
-    is_reported[group.cause.key] = true
-    report { text = groups.text(kind, group), count = group.count, cause = group.cause, example = group.example }
+    if rank <= NAMED_CAUSES then
+      report { text = groups.text(kind, group), count = group.count, cause = group.cause, example = group.example,
+        children = kind == "failing_casts" and group.children or nil } -- suspended runs have a list of their own
+    else
+      for _, id in ipairs(assert(group.children)) do is_other[id] = true end
+    end
   end
-  for _, child in ipairs(children) do
-    if not (child[field] and is_reported[child[field].key]) then table.insert(others, child.id) end
-  end
-  return others
+  return sorted_keys(is_other)
 end
 
 ---@type table<string, phub.problem.kind[]>
@@ -123,7 +125,7 @@ after.waiting_children = {
     advice = "`phub ps --suspended` lists all, and `phub why ID` explains one. Remove the cause, or give the " ..
       "callback up with `phub abandon ID`.",
     find = function(facts, report)
-      local others = report_groups(report, "suspended", facts.suspended, "cause")
+      local others = report_groups(report, "suspended", facts.suspended)
       report_children(report, others, "is suspended", "are suspended")
     end,
   },
@@ -142,7 +144,7 @@ after.waiting_children = {
     name = "failing_casts", severity = "critical", allows_stop = true,
     advice = "`phub why ID` shows the error. Remove its cause, or give the cast up with `phub abandon ID`.",
     find = function(facts, report)
-      local others = report_groups(report, "failing_casts", facts.failing_senders, "cast_cause")
+      local others = report_groups(report, "failing_casts", facts.failing_senders)
       report_children(report, others, "has a failing cast", "have a failing cast")
     end,
   },

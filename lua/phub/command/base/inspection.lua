@@ -10,6 +10,7 @@ local why = require "phub.inspect.why"
 local inspection = {}
 
 local READ_MS, ANSWER_MS = 3000, 10000
+local HINDERED_READ_MS = 500 -- which will hardly succeed, and must not delay the reason
 local MAX_TIMERS = 100
 local IS_ROOT = { state = true, messages = true, children = true }
 
@@ -18,14 +19,16 @@ local IS_ROOT = { state = true, messages = true, children = true }
 ---@field id string
 ---@field waiting? string  see phub.why.answer
 ---@field why string
+---@field is_hindered? true  see why.is_hindered
 ---@field wakes? integer  of a sleeper, as os.time
 ---@field saved_timers? { name: string, due?: integer, every?: integer }[]  likewise; in ms
 ---@field state? phub.outline  saved by a sleeper
+---@field state_error? string  why that cannot be read
 ---@field part? { path: string, value: phub.outline }
 ---@field cuts phub.outline.cut[]
 
 ---@class phub.inspection
----@field reports (phub.processes.report|{ why: string?, has_journal: boolean? })[]
+---@field reports (phub.processes.report|{ why: string?, is_hindered: true?, has_journal: boolean? })[]
 ---@field resting phub.inspection.resting[]
 ---@field gaps string[]  a sentence for each node that is left out
 ---@field is_unsure boolean  such a node has not answered
@@ -69,7 +72,10 @@ end
 ---@return phub.error?
 local function add_saved_state(node, child, query)
   local entry
-  node:ask({ "states", child.hub, { child.id }, READ_MS }, 2 * READ_MS, function(entries) entry = entries[1] end)
+  local question = { "states", child.hub, { child.id }, child.is_hindered and HINDERED_READ_MS or READ_MS }
+  local _, failure = node:ask(question, 2 * READ_MS, function(entries) entry = entries[1] end)
+  failure = failure or entry and entry.err
+  if failure and failure.code ~= "not_found" then child.state_error = failure.message end
   local saved = entry and entry.packed and core.state_unpack(entry.packed)
   if not saved or saved.state == nil then return nil end
   if not query.root then child.saved_timers = list_timers(saved.timers) end
@@ -90,8 +96,9 @@ end
 
 ---@param found phub.inspection
 ---@param answer phub.why.answer
+---@param omits_times? boolean
 ---@return phub.error?
-local function add_child(found, node, answer, query)
+local function add_child(found, node, answer, query, omits_times)
   local has_process = false
   for _, report in ipairs(found.reports) do
     if report.hub == answer.hub and report.id == answer.id then
@@ -100,12 +107,14 @@ local function add_child(found, node, answer, query)
         holder.mailbox = nil
         report.has_journal = holder.once and true or report.has_journal
       end
-      report.why = why.text(answer)
+      report.why = why.text(answer, omits_times)
+      report.is_hindered = why.is_hindered(answer) or nil
       has_process = true
     end
   end
   if has_process or query.node and not is_on_node(answer, query.node) then return nil end
-  local child = { hub = answer.hub, id = answer.id, waiting = answer.waiting, why = why.text(answer), cuts = {} }
+  local child = { hub = answer.hub, id = answer.id, waiting = answer.waiting, why = why.text(answer, omits_times),
+    is_hindered = why.is_hindered(answer) or nil, cuts = {} }
   child.wakes = (answer.nodes[1] or answer).wakes
   local wants_state = not query.root or query.root == "state"
   local err = answer.waiting == "asleep" and wants_state and add_saved_state(node, child, query) or nil
@@ -125,9 +134,10 @@ end
 ---@param node phub.command.link|phub.console.node
 ---@param target string
 ---@param query phub.processes.query
+---@param omits_times? boolean  as for why.text
 ---@return phub.inspection?
 ---@return phub.error?
-function inspection.read(node, target, query)
+function inspection.read(node, target, query, omits_times)
   local findings, err = node:ask({ "processes", "inspect", target, query }, ANSWER_MS)
   if not findings then return nil, err end
   local found = { reports = findings.reports, resting = {}, gaps = inspection.gaps(findings.failed), is_unsure = false }
@@ -137,7 +147,7 @@ function inspection.read(node, target, query)
   local refusal = findings.refusal
   for _, answer in ipairs(may_be_child and knower:ask { "why", target, query.hub } or {}) do
     local may_lack_path = findings.refusal and not answer.waiting -- it would be listed as having no process
-    if not may_lack_path then refusal = add_child(found, knower, answer, query) or refusal end
+    if not may_lack_path then refusal = add_child(found, knower, answer, query, omits_times) or refusal end
   end
   if refusal and not has_contents(found) then return nil, refusal end
   return found

@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local members = require "phub.command.base.members"
 local relayed = require "phub.command.base.relayed"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local OTHERS_MS = 700 -- after which another node counts as silent
 local RECENT_MS = 3000
@@ -69,6 +70,10 @@ function Cluster:members_of(hub)
   end
   return names
 end
+
+--- The hubs of all nodes, as they were last seen.
+---@return string[]
+function Cluster:hub_ids() return self.presence and sorted_keys(members.hosts(self.presence)) or {} end
 
 --- A node that runs the hub, or else the console's own.
 ---@param hub string

@@ -5,7 +5,7 @@ local names = {}
 local MARK = "\u{FFFD}"
 local ESCAPE = MARK .. "{(%x%x)}"
 local IS_NAME = { id = true, child = true, name = true, owner = true, actor = true, target = true, sender = true,
-  hub = true, path = true }
+  hub = true, path = true, worker = true, ids = true, children = true }
 
 ---@param text string
 ---@return string
@@ -26,14 +26,13 @@ local function byte_of(digits) return string.char(tonumber(digits, 16)) end
 
 --- Returns a copy of a result, with its names escaped.
 ---@param value any
+---@param field? any  that holds the value, or its list
 ---@return any
-function names.escape(value)
+function names.escape(value, field)
+  if IS_NAME[field] and type(value) == "string" then return escape(value) end
   if type(value) ~= "table" then return value end
   local copy = {}
-  for key, item in pairs(value) do
-    local is_name = IS_NAME[key] and type(item) == "string"
-    copy[key] = is_name and escape(item) or names.escape(item)
-  end
+  for key, item in pairs(value) do copy[key] = names.escape(item, math.type(key) and field or key) end
   return setmetatable(copy, getmetatable(value))
 end
 

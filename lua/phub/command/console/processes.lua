@@ -22,14 +22,6 @@ local function is_text(value) return type(value) ~= "string" and "a string" or n
 local function is_measure(value) return not IS_MEASURE[value] and "busy, memory, mailbox or received" or nil end
 local function unless_empty(text) return text ~= "" and text or nil end
 
----@param names string[]
----@return { name: string }[]  which the server escapes
-local function named(names)
-  local list = {}
-  for i, name in ipairs(names) do list[i] = { name = name } end
-  return list
-end
-
 ---@param node phub.console.node
 ---@param hub string
 ---@param places phub.hub_map.place[]
@@ -57,7 +49,6 @@ requests.hub = { fields = { hub = is_text, text = is_text }, run = function(_, g
   if not map then return nil, err end
   map.waits = explain_waits(node, given.hub, map.places)
   map.counts = map.shares and cluster:tally(given.hub, map.shares) or { moves = map.moves, restarts = map.restarts }
-  for _, place in ipairs(map.places) do place.ids = named(place.ids) end
   map.gaps = inspection.gaps(map.failed)
   map.silent = sorted_keys(map.failed)
   map.members = cluster:members_of(given.hub)
@@ -94,14 +85,23 @@ local function describe(report)
   end
 end
 
--- The log has the error that the hub has not kept.
----@param child table  a report or a resting child, which gains `faults` and `log`
+-- A temporary child that has crashed is gone, so the target is looked for in every hub.
+---@param found phub.inspection
+---@param hub? string
 ---@param cluster phub.console.cluster
-local function add_faults(child, cluster)
-  local node = cluster:node_with(child.hub)
-  if not node then return end
-  child.faults = node:ask { "faults", "all", child.hub, child.id } or nil
-  if child.faults and not child.faults.error then child.log = node:ask { "traces", child.id, child.hub } end
+---@return { hub: string, id: string, faults: phub.inspect.faults, log?: table[] }[]
+local function list_failures(found, target, hub, cluster)
+  local id, list = found.reports[1] and found.reports[1].id or target, {}
+  hub = hub or id ~= target and found.reports[1].hub or nil
+  for _, name in ipairs(hub and { hub } or cluster:hub_ids()) do
+    local node = cluster:node_with(name)
+    local faults = node and node:ask { "faults", "all", name, id }
+    if node and faults then
+      local log = not faults.error and node:ask { "traces", id, name } or nil -- for an error that the hub has not kept
+      table.insert(list, { hub = name, id = id, faults = faults, log = log })
+    end
+  end
+  return list
 end
 
 -- Only a node that runs its hub finds a child that sleeps in a database.
@@ -110,7 +110,7 @@ end
 local function find(cluster, target, query)
   local found, err
   for _, node in ipairs(cluster:nodes_with_all_hubs()) do
-    found, err = inspection.read(node, target, query)
+    found, err = inspection.read(node, target, query, true)
     if not found or found.reports[1] or found.resting[1] then break end
   end
   return found, err
@@ -126,8 +126,7 @@ requests.inspect = { fields = INSPECT_FIELDS, run = function(_, given, cluster)
   if not found then return nil, err end
   for _, report in ipairs(found.reports) do describe(report) end
   for _, child in ipairs(found.resting) do describe(child) end
-  local child = found.reports[1] or found.resting[1]
-  if child and child.id and not query.root then add_faults(child, cluster) end
+  if not query.root then found.failures = list_failures(found, given.target, query.hub, cluster) end
   return found
 end }
 

@@ -14,6 +14,8 @@ local reads = {} ---@type table<string, phub.console.request>
 local STATUS_MS = 1500 -- for the other nodes
 local MEMORY_MS = 30000
 local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
+local ABSENCES = { lost = " is lost", gone = " is gone, and no running node has seen it stop" }
+local ABSENCE_ADVICE = "Start that node, or run `phub forget NODE` if it is gone for good."
 
 local function is_text(value) return type(value) ~= "string" and "a string" or nil end
 
@@ -22,9 +24,22 @@ reads.pulse = { fields = {}, run = function(_, _, cluster)
   if not presence then return nil, err end
   local states, hubs = json.object {}, {}
   for name, member in pairs(presence.nodes) do states[name] = member.state end
-  for i, id in ipairs(sorted_keys(members.hosts(presence))) do hubs[i] = { id = id } end
+  for i, id in ipairs(cluster:hub_ids()) do hubs[i] = { id = id } end
   return { node = presence.node, states = states, hubs = hubs }
 end }
+
+-- The hubs report their own members. Only the console misses a node without a common hub, or one that no node has seen.
+---@param problems phub.problem[]
+---@param presence phub.presence
+local function add_absent_nodes(problems, presence)
+  for _, name in ipairs(sorted_keys(presence.nodes)) do
+    local member = presence.nodes[name]
+    if ABSENCES[member.state] and not member.is_missed then
+      table.insert(problems, { kind = "absent_members", severity = "warning", count = 1,
+        text = name .. ABSENCES[member.state], advice = ABSENCE_ADVICE })
+    end
+  end
+end
 
 reads.overview = { fields = {}, run = function(node, _, cluster)
   local presence, err = cluster:recent_presence()
@@ -35,6 +50,7 @@ reads.overview = { fields = {}, run = function(node, _, cluster)
   }
   if next(errors) then return nil, errors.status or errors.counters end
   members.add_other_hubs(node, answers.status, presence, ANSWER_MS)
+  add_absent_nodes(answers.status.problems, presence)
   return answers
 end }
 
@@ -62,13 +78,15 @@ local function tail_line(line)
   return shown
 end
 
-local TAIL_FIELDS = { reader = schema.string(64), target = is_text, cursors = is_text, has_args = schema.boolean }
+local TAIL_FIELDS = { reader = schema.string(64), target = is_text, hub = is_text, cursors = is_text,
+  has_args = schema.boolean }
 
 -- The cursors are text for the page, since they hold 64-bit integers.
-reads.tail = { fields = TAIL_FIELDS, defaults = { has_args = false }, run = function(node, given)
+reads.tail = { fields = TAIL_FIELDS, defaults = { has_args = false, hub = "" }, run = function(node, given)
   local cursors = require "phub.command.base.value".parse(given.cursors)
   if type(cursors) ~= "table" then cursors = {} end
   local filter = { target = given.target ~= "" and given.target or nil, has_args = given.has_args or nil }
+  if filter.target and given.hub ~= "" then filter.hub = given.hub end
   local found, answer, err = collect(node, { "tail", "poll", "console " .. given.reader, filter, cursors })
   if err then return nil, err end
   local lost = 0

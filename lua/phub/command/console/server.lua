@@ -3,6 +3,7 @@ local Cluster = require "phub.command.console.cluster"
 local command = require "phub.command"
 local core = require "phub.core"
 local json = require "phub.inspect.json"
+local lines = require "phub.command.base.lines"
 local names = require "phub.command.console.names"
 local processes = require "phub.command.console.processes"
 local reads = require "phub.command.console.reads"
@@ -118,11 +119,18 @@ local function run(request, is_added, given, cluster)
 end
 
 ---@param err phub.error|phub.console.error
+---@return string
+local function describe(err)
+  local is_explained = err.suspended or err.other_cluster
+  if is_explained or err.reason == nil then return err.message end
+  return ("%s: %s"):format(err.message, (err.code == "refused" and lines.value or core.text)(err.reason))
+end
+
+---@param err phub.error|phub.console.error
 ---@return phub.httpd.response
 local function report(err)
-  local is_explained = err.suspended or err.other_cluster
-  local fields = { code = err.code, message = is_explained and err.message or tostring(err), suspended = err.suspended,
-    rolled_back = err.rolled_back, other_cluster = err.other_cluster }
+  local fields = { code = err.code, message = describe(err), suspended = err.suspended, rolled_back = err.rolled_back,
+    other_cluster = err.other_cluster }
   return respond(422, "application/json", json.encode { error = fields })
 end
 

@@ -60,6 +60,7 @@ function processes.inspect(_, target, query)
     findings.refusal = findings.refusal or answer.refusal
   end
   table.sort(findings.reports, function(a, b) return a.pid < b.pid end)
+  table.sort(findings.knowers)
   return findings
 end
 

@@ -99,14 +99,19 @@ function MEASURES.busy(pids)
   end
 end
 
---- Puts a row into a list of at most `most`, which is ordered by the field `by`, the highest first.
+local function precedes(row, other, by)
+  if row[by] ~= other[by] then return row[by] > other[by] end
+  return row.pid < other.pid
+end
+
+--- Puts a row into a list of at most `most`, which is ordered by the field `by`, the highest first, and then by `pid`.
 ---@param ranked table[]
 ---@param row table
 ---@param by string
 ---@param most integer
 function list.insert_ranked(ranked, row, by, most)
   local at = #ranked + 1
-  while at > 1 and ranked[at - 1][by] < row[by] do at = at - 1 end
+  while at > 1 and precedes(row, ranked[at - 1], by) do at = at - 1 end
   table.insert(ranked, at, row)
   ranked[most + 1] = nil
 end
@@ -122,15 +127,15 @@ function list.rank(pids, by, most, keeps_zeros)
   each(pids, function(pid)
     local value = measure(pid) or -1
     local counts = value > 0 or keeps_zeros and value == 0
-    if counts and (not ranked[most] or value > ranked[most].value) then
-      list.insert_ranked(ranked, { pid = pid, value = value }, "value", most)
+    if counts and (not ranked[most] or value >= ranked[most].value) then
+      list.insert_ranked(ranked, { pid = core.text(pid), process = pid, value = value }, "value", most)
     end
   end)
   local names, modules, rows = stacks.names(), core.modules(), {}
   for _, entry in ipairs(ranked) do
-    local row = core.undisturbed(read_row, entry.pid, names)
+    local row = core.undisturbed(read_row, entry.process, names)
     if row then
-      local bytes, is_lower_bound = sizes.of(entry.pid, modules)
+      local bytes, is_lower_bound = sizes.of(entry.process, modules)
       row.memory = bytes
       row.has_more_memory = is_lower_bound or nil
       row[by] = entry.value

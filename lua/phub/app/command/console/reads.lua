@@ -97,8 +97,8 @@ reads.why = { fields = { hub = ID, id = ID }, run = function(node, given)
   local answer = answers[1]
   if not answer then return false end
   local holder = answer.nodes[1]
-  return { text = why.text(answer), waiting = answer.waiting, holder = holder, tasks = answer.tasks,
-    runs = runs.list(holder and holder.once) }
+  return { text = why.text(answer, true), is_hindered = why.is_hindered(answer), waiting = answer.waiting,
+    holder = holder, tasks = answer.tasks, runs = runs.list(holder and holder.once) }
 end }
 
 -- The result is false if the actor has no saved state.

@@ -76,7 +76,8 @@ end }
 writes.set_state = { fields = { id = NAME, text = TEXT, revision = NAME }, run = function(node, given)
   local state, problem = state_json.parse(given.text)
   if problem then return refuse(problem) end
-  if type(state) ~= "table" then return refuse "the state of an actor must be an object" end
+  local is_list = given.text:find "^%s*%[%s*[^%s%]]" ~= nil -- an empty state is shown as []
+  if type(state) ~= "table" or is_list then return refuse "the state of an actor must be an object" end
   local packed, err = core.state_pack(state)
   if not packed then return nil, err end
   local change = { packed = packed, revision = given.revision }

@@ -20,6 +20,7 @@ function patch(old, fresh) {
   const freshes = [...fresh.childNodes];
   freshes.forEach((node, i) => {
     if (!olds[i]) return old.append(node);
+    if (olds[i].open && node.matches?.('details')) node.open = true;
     if (!olds[i].cloneNode().isEqualNode(node.cloneNode())) return olds[i].replaceWith(node);
     olds[i].onclick = node.onclick;
     patch(olds[i], node);
@@ -27,8 +28,26 @@ function patch(old, fresh) {
   for (const node of olds.slice(freshes.length)) node.remove();
 }
 
-// Replaces only what differs, so that a refresh keeps the focus and the selection.
-export const update = (element, ...children) => patch(element, h('div', {}, children));
+let unfocused; // the identity of a control that was removed while it had the focus
+addEventListener('hashchange', () => { unfocused = undefined; });
+
+const identity = control => JSON.stringify([control.tagName, control.name, control.type, control.getAttribute('href'),
+  control.textContent, control.closest('tr')?.querySelector('time')?.textContent, Boolean(control.closest('.card'))]);
+
+// If `change` removes the control that has the focus, an equal one gets it, also after a later change.
+export function keepingFocus(change) {
+  const before = document.activeElement;
+  const known = before.matches('a, button, input, summary') && identity(before);
+  change();
+  if (known && !before.isConnected) unfocused = known;
+  if (!document.activeElement.matches('body, main')) unfocused = undefined;
+  if (!unfocused) return;
+  const controls = [...document.querySelectorAll('main :is(a, button, input, summary), nav a')];
+  controls.find(control => identity(control) === unfocused)?.focus({ preventScroll: true });
+}
+
+// Replaces only what differs, so that a refresh keeps the selection.
+export const update = (element, ...children) => keepingFocus(() => patch(element, h('div', {}, children)));
 
 export function url(view, params = {}) {
   const query = String(new URLSearchParams(Object.entries(params).filter(([, value]) => value)));
@@ -49,6 +68,8 @@ export const notice = (text, tone = 'bad') => h(`p.notice.${tone}`, {}, text);
 export const empty = text => h('p.empty', {}, text);
 export const muted = (...text) => h('span.muted', {}, text);
 export const code = text => h('code', {}, text);
+// Other backticks may belong to a program's text, and stay.
+export const withCommands = text => text.split(/`(phub [^`]+|join)`/).map((part, i) => (i % 2 ? code(part) : part));
 export const heading = (title, ...more) => h('header', {}, h('h1', {}, title), more);
 export const card = (title, ...content) => h('section.card', {}, title && h('h2', {}, title), content);
 export const tile = (count, text) => h('div.card.tile', {}, h('b', {}, number(count ?? 0)), muted(text));

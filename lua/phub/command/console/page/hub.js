@@ -1,7 +1,7 @@
 // A hub: its nodes with their children, and the moves, restarts and problems as they happen.
 import { ask, session } from './api.js';
 import { badge, card, childLink, counted, duration, filter, h, heading, link, muted, notice, number, stateBadge, sum, table,
-  tile, time, unlessStale, update } from './dom.js';
+  tile, time, unlessStale, update, withCommands } from './dom.js';
 import { absenceOf, live, nodesThatAre } from './live.js';
 import { problems } from './problems.js';
 
@@ -13,8 +13,12 @@ const WAITING = { asleep: 'Asleep', backoff: 'Waiting for a restart', moving: 'B
   blocked: 'Has blocked its node',
   node_down: 'Waiting for a node', partitioned: 'Waiting for a quorum', state: 'Waiting for a state' };
 const ABSENCES = { lost: 'The other nodes do not reach it.', stopped: 'It was stopped.', gone: 'It is no member now.' };
+const CAUSES = { placement: () => 'as the distribution strategy has chosen', request: () => 'on request',
+  loss: from => `after ${from} was lost`, stop: from => `because ${from} was stopped`,
+  drain: from => `because ${from} was drained`, partition: from => `because ${from} had no quorum`,
+  failure: from => `because it has failed on ${from}` };
 
-const kindOf = event => (event.lost ? 'taken over' : event.kind);
+const kindOf = event => (event.cause === 'loss' ? 'taken over' : event.kind);
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
 // 1, 2, 5, 10, 20...: the smallest number of children for a dot with which the largest place fits.
@@ -37,7 +41,7 @@ function children(map, place, text, perDot) {
   const latest = new Map(map.events.toReversed().map(event => [event.id, event]));
   const fresh = new Map([...latest].filter(([, event]) => isFresh(event) && event.node === place.node));
   const chips = names => h('div.chips', {}, names.map(id => chip(map.hub.id, id, fresh.get(id))));
-  const names = ids.map(({ name }) => name).sort(byName);
+  const names = ids.toSorted(byName);
   if (count === 0) return muted(text ? 'No child matches.' : 'No child runs here.');
   if (count <= MAX_NAMED) return chips(names);
   const preferred = [text, ...[...fresh.keys()].reverse()].filter(id => names.includes(id));
@@ -70,7 +74,7 @@ function places(map, text) {
       map.places.filter(place => place.waiting && place.count > 0)
         .map(place => box(place.waiting === 'asleep' ? 'asleep' : 'waiting', WAITING[place.waiting] ?? place.waiting, null, place))),
     h('p.bar', {}, h('span.chip.moved', {}, 'moved'),
-      map.events.some(event => event.lost) && h('span.chip.taken-over', {}, 'taken over'),
+      map.events.some(event => event.cause === 'loss') && h('span.chip.taken-over', {}, 'taken over'),
       h('span.chip.restarted', {}, 'restarted'),
       muted(`in the last ${duration(FRESH_MS)}.`, hasDots && ` A dot is ${perDot === 1 ? 'a child' : `${number(perDot)} children`}.`)),
   ];
@@ -84,9 +88,9 @@ function totals({ hub, counts: { moves, restarts } }) {
     tile(restarts, restarts === 1 ? 'restart' : 'restarts'));
 }
 
-function placeText({ kind, node, from, lost }) {
-  if (lost) return `by ${node}, after ${lost} was lost`;
-  return from ? `${from} → ${node}` : `${kind === 'moved' ? 'to' : 'on'} ${node}`;
+function placeText({ kind, node, from, cause }) {
+  if (!from) return `${kind === 'moved' ? 'to' : 'on'} ${node}`;
+  return [`${from} → ${node}`, CAUSES[cause] && h('p.muted', {}, CAUSES[cause](from))];
 }
 
 function events({ hub, events: all }, text) {
@@ -96,7 +100,7 @@ function events({ hub, events: all }, text) {
 }
 
 function waits({ hub, waits: list }) {
-  const rows = list.map(({ id, text }) => [childLink(id, hub.id), h('span.exact', {}, `It ${text}`)]);
+  const rows = list.map(({ id, text }) => [childLink(id, hub.id), h('span.exact', {}, withCommands(`It ${text}`))]);
   return rows.length > 0 && card('Why children wait', table(['Child', 'Reason'], rows));
 }
 

@@ -3,7 +3,7 @@
 // A view consists of blocks, each with its own request. Beside them a pulse asks every second which nodes answer. The
 // view is stale as a whole when the pulse or a block's refresh has failed or is overdue.
 import { ask, session } from './api.js';
-import { duration, h, notice, update } from './dom.js';
+import { duration, h, notice, update, withCommands } from './dom.js';
 
 const PULSE_MS = 1000;
 const OVERDUE_MS = 2500; // of a request
@@ -15,7 +15,7 @@ const TRANSIENT = ['unreachable', 'noconnection', 'node_receive_timeout'];
 
 const pulse = { error: undefined, askedAt: undefined };
 const blocks = new Set(); // { error, askedAt, loadedAt }, of the present view
-const changes = new EventTarget(); // "change": the pulse has news
+const changes = new EventTarget(); // "change": the pulse has news; "write": this page has changed something
 const alert = h('div.alerts', { role: 'alert' });
 const view = h('div');
 
@@ -29,12 +29,19 @@ async function untilVisible() {
   while (document.hidden) await visibilityChange();
 }
 
-function untilChange(ms) {
+function untilEvent(names, signal) {
   return new Promise(resolve => {
-    const signal = AbortSignal.timeout(ms);
-    changes.addEventListener('change', resolve, { signal });
+    for (const name of names) changes.addEventListener(name, resolve, { signal, once: true });
     signal.addEventListener('abort', resolve);
   });
+}
+
+let writes = 0;
+
+// Reloads all blocks, also those that are otherwise read once.
+export function noteWrite() {
+  writes++;
+  changes.dispatchEvent(new Event('write'));
 }
 
 // ---- what the view says about itself
@@ -68,6 +75,15 @@ function showFreshness() {
     isStale && notice([isOffline ? outageText() : 'This view could not be refreshed.', ageText]),
     !isOffline && absences.length > 0 && notice([absences, `This is what ${session.node} sees.`], 'warn'));
 }
+
+// The banner stays at the top of the screen, so the focus has to stay below it.
+new ResizeObserver(() => {
+  document.documentElement.style.scrollPaddingTop = `${alert.offsetHeight + 8}px`;
+  const { activeElement: focused } = document;
+  const { top, bottom } = focused.getBoundingClientRect();
+  const isCovered = view.contains(focused) && bottom > 0 && top < alert.getBoundingClientRect().bottom;
+  if (isCovered) focused.scrollIntoView({ block: 'nearest' });
+}).observe(alert);
 
 // ---- the pulse
 
@@ -125,7 +141,7 @@ export function live(signal, load, { every, maxRest = MAX_REST_MS, isFrame = fal
       const hasWaited = nodesThatAre('silent').length > 0; // then the duration is no cost
       return every && (hasWaited ? every : Math.max(every, Math.min(REST * (performance.now() - block.askedAt), maxRest)));
     } catch (error) {
-      update(failure, notice(error.message));
+      update(failure, notice(withCommands(error.message)));
       block.error = error;
       return every ?? (TRANSIENT.includes(error.code) && PULSE_MS);
     } finally {
@@ -135,9 +151,11 @@ export function live(signal, load, { every, maxRest = MAX_REST_MS, isFrame = fal
 
   (async () => {
     while (!signal.aborted) {
+      const known = writes;
       const rest = await refresh();
-      if (!rest) return;
-      await untilChange(rest);
+      if (isFrame && !rest) return;
+      if (known !== writes) continue;
+      await (rest ? untilEvent(['change', 'write'], AbortSignal.timeout(rest)) : untilEvent(['write'], signal));
       await untilVisible();
     }
   })();

@@ -1,6 +1,6 @@
 // Shows the view that the address names. A view is a function of the URL's parameters and of a signal that ends it.
 import { adoptToken, ask, session } from './api.js';
-import { empty, h, update, url } from './dom.js';
+import { empty, h, keepingFocus, update, url } from './dom.js';
 import { hub } from './hub.js';
 import { frame, live, startPulse } from './live.js';
 import { overview } from './overview.js';
@@ -12,6 +12,7 @@ const VIEWS = new Map(Object.entries({ '': overview, tail, usage, hub, processes
 const main = document.querySelector('main');
 const jump = document.querySelector('#jump');
 let shown = new AbortController();
+let shownName;
 
 function route() {
   const [, name, query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/);
@@ -57,12 +58,17 @@ function show() {
   const { name, params } = route();
   document.querySelector('dialog')?.close();
   document.title = `${params.id ?? params.type ?? params.target ?? params.hub ?? (name || 'overview')} · phub console`;
-  main.replaceChildren(...frame(live(signal, async () => {
+  const content = live(signal, async () => {
     await loadTypes(signal);
     showNavigation();
     return VIEWS.get(name)?.(params, signal) ?? empty('There is no such view.');
-  }, { isFrame: true })));
-  main.focus();
+  }, { isFrame: true });
+  if (name !== shownName) main.focus();
+  shownName = name;
+  keepingFocus(() => {
+    main.replaceChildren(...frame(content));
+    main.focus();
+  });
 }
 
 jump.onsubmit = () => {

@@ -1,17 +1,10 @@
 // The cluster at a glance.
 import { ask, session } from './api.js';
 import { card, counted, h, heading, hubLink, muted, number, stateBadge, sum, table, tile, unlessStale, update } from './dom.js';
-import { absenceOf, live, nodesThatAre } from './live.js';
+import { absenceOf, live } from './live.js';
 import { problems } from './problems.js';
 
 const hasActors = () => session.types.length > 0;
-
-// The hubs report their own members. A node without a common hub is missed only by the console.
-function withLostNodes(list) {
-  const unreported = nodesThatAre('lost').filter(name => !list.some(problem => problem.text.includes(name)));
-  return [...list, ...unreported.map(name => ({ severity: 'warning', text: `${name} is lost`,
-    advice: 'Start that node, or run `phub forget NODE` if it is gone for good.' }))];
-}
 
 function totals({ hubs, nodes, tasks }) {
   const asleep = sum(hubs.map(hub => hub.asleep ?? 0)); // sleepers in PostgreSQL are not counted
@@ -54,7 +47,7 @@ export function overview(_, signal) {
   const summary = live(signal, async () => {
     const { status, counters } = await ask('overview', {}, signal);
     graphs?.add(counters);
-    const list = withLostNodes(status.problems);
+    const list = status.problems;
     update(source, unlessStale(`${counted(list.length, 'problem')}, as seen by ${status.node}`, 'not current'));
     update(details, nodes(status, counters), hubs(status), hasActors() && session.application.cards(counters));
     return [totals(status), problems(list, status.errors)];

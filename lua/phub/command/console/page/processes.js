@@ -1,7 +1,7 @@
 // The processes of all nodes as a sortable list, and one process with all that `phub inspect` shows.
 import { ask } from './api.js';
 import { badge, bytes, card, childLink, code, counted, due, duration, empty, filter, h, heading, hubLink, link, muted, notice,
-  number, runLink, stateBadge, table, time, url } from './dom.js';
+  number, runLink, stateBadge, table, time, url, withCommands } from './dom.js';
 import { live } from './live.js';
 import { value } from './values.js';
 
@@ -56,7 +56,7 @@ function activity(report) {
   const { call, callback, state } = report.activity;
   return card('Activity',
     h('p.line', {}, badge(state), ` It ${report.doing}. `, call?.child && ['Open ', childLink(call.child, call.hub), '.']),
-    report.why?.includes(';') && h('p.line', {}, `It ${report.why}.`),
+    report.why && h(report.is_hindered ? 'p.line.warn' : 'p.line', {}, withCommands(`It ${report.why}`)),
     callback && h('p.line', {}, 'It is in ', code(callback), report.sender && `, from ${report.sender}`, '.'), stack(report),
     report.coroutines.items.map(coroutine => [h('p.line', {}, `A coroutine ${coroutine.doing}.`), stack(coroutine)]),
     rest(report.coroutines));
@@ -80,22 +80,22 @@ function ties(report) {
 
 const savedTimer = timer => [value(timer.name), [due(timer.due), timer.every && muted(`, then every ${duration(timer.every)}`)]];
 
-function faults({ faults: found, log = [] }) {
+function faults({ hub, faults: found, log = [] }) {
   const serious = log.filter(line => ['error', 'warn'].includes(line.level));
-  if (!found && !serious.length) return null;
-  return card('Failures',
-    found && h('p.line', {}, `It has failed ${counted(found.count, 'time')} lately, last at `, time(found.time), ` on ${found.node}.`),
-    found?.error && h('div.notice.bad', {}, found.place && h('b', {}, found.place),
+  return card(['Failures', muted('in hub ', hubLink(hub))],
+    h('p.line', {}, found.worker ? ['Its worker ', code(found.worker)] : 'It',
+      ` has failed ${counted(found.count, 'time')} lately, last at `, time(found.time), ` on ${found.node}.`),
+    found.error && h('div.notice.bad', {}, found.place && h('b', {}, found.place),
       h('pre', {}, found.error.replace(`${found.place}: `, ''))),
     serious.map(line => h('pre', {}, muted(time(Date.parse(line.time)), ` ${line.node} `), line.message)),
     h('p.line.muted', {}, 'Deploy a fix, or stop the child with ', code('phub stop ID'), '. ', code('phub logs'),
       ' has the tracebacks.'));
 }
 
-function resting({ waiting, why, wakes }) {
-  if (waiting !== 'asleep') return notice(`It ${why}`, 'warn');
-  const [place] = why.split(' until ');
-  return notice([`It ${place} until `, wakes && [time(1000 * wakes), ' or '], 'its next message.'], 'plain');
+function resting({ hub, id, why, wakes, is_hindered: isHindered, state_error: stateError }) {
+  return [h('p.bar', {}, muted('child ', id, ' of hub ', hubLink(hub))),
+    notice([withCommands(`It ${why}`), wakes && [h('br'), 'A timer wakes it at ', time(1000 * wakes)]], isHindered ? 'warn' : 'plain'),
+    stateError && card('Saved state', notice(withCommands(`It cannot be read: ${stateError}`)))];
 }
 
 function contents(report, params) {
@@ -126,13 +126,14 @@ export function process(params, signal) {
   const { target = '', hub = '', path = '' } = params;
   const skip = Math.max(0, parseInt(params.skip) || 0);
   return [heading(target, path && link('process', { target, hub }, 'Show all'), muted(),
-    h('a.button', { href: url('tail', { target }) }, 'Live tail')),
+    h('a.button', { href: url('tail', { target, hub }) }, 'Live tail')),
     filter('process', { target, hub, path }, 'path', 'A part, such as  state.players["ann"]  or  messages[1]'),
     live(signal, async () => {
-      const { reports, resting: others, gaps } = await ask('inspect', { target, hub, path, skip }, signal);
-      return [gapNotices(gaps),
-        reports.map(report => [facts(report), faults(report), !path && activity(report), contents(report, { target, hub })]),
-        others.map(child => [resting(child), faults(child), contents(child, { target, hub })]),
+      const { reports, resting: others, gaps, failures = [] } = await ask('inspect', { target, hub, path, skip }, signal);
+      const paramsOf = child => ({ target, hub: child.id === target ? child.hub : hub });
+      return [gapNotices(gaps), failures.map(faults),
+        reports.map(report => [facts(report), !path && activity(report), contents(report, paramsOf(report))]),
+        others.map(child => [resting(child), contents(child, paramsOf(child))]),
         reports.length + others.length === 0 && card(null, empty('No child, registered name or living process was found.'))];
     }, { every: 1000 })];
 }

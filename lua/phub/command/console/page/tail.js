@@ -8,11 +8,12 @@ import { excerpt } from './values.js';
 const MAX_LINES = 200;
 const LEASE_MS = 10000; // of a tap
 
-const subject = ({ actor, hub, is_server: isServer }) => (isServer ? link('process', { target: actor, hub }, actor) : childLink(actor));
+const subject = ({ actor, hub, is_server: isServer }) =>
+  (isServer ? [link('process', { target: actor, hub }, actor), hub && h('p.muted', {}, `hub ${hub}`)] : childLink(actor));
 const call = ({ method, args }) => code([method, args && ['(', args.map((arg, i) => [i > 0 && ', ', excerpt(arg)]), ')']]);
 const outcome = line => [badge(line.outcome), line.error && [' ', code(line.error)], line.result && [' ', excerpt(line.result)]];
 
-export function tail({ target = '', messages }, signal) {
+export function tail({ target = '', hub = '', messages }, signal) {
   const hasMessages = messages === 'on';
   const reader = crypto.randomUUID();
   let cursors = '';
@@ -24,7 +25,7 @@ export function tail({ target = '', messages }, signal) {
   let isPaused = false;
 
   async function poll() {
-    const batch = await ask('tail', { reader, target, cursors, has_args: hasMessages }, signal);
+    const batch = await ask('tail', { reader, target, hub, cursors, has_args: hasMessages }, signal);
     if (Date.now() - askedAt > LEASE_MS) resumedAt = Date.now();
     askedAt = Date.now();
     ({ cursors, silent } = batch);
@@ -37,7 +38,7 @@ export function tail({ target = '', messages }, signal) {
     button.textContent = isPaused ? 'Resume' : 'Pause';
   }
 
-  const onchange = () => { location.hash = url('tail', { target, messages: !hasMessages && 'on' }); };
+  const onchange = () => { location.hash = url('tail', { target, hub, messages: !hasMessages && 'on' }); };
   const hasActors = session.types.length > 0;
   const head = [
     heading('Live tail', muted(`the last ${MAX_LINES} ${hasActors ? 'methods' : 'callbacks'}, the newest first`),

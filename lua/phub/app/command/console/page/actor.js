@@ -2,7 +2,7 @@
 import { ask, session } from './api.js';
 import { callMethod, editState } from './changes.js';
 import { badge, card, code, counted, due, duration, empty, h, heading, muted, notice, number, offsetOf, pager, runLink,
-  sorted, table, time, url } from './dom.js';
+  sorted, table, time, url, withCommands } from './dom.js';
 import { live } from './live.js';
 import { runCard, whereabouts } from './runs.js';
 import { excerpt, indent, value } from './values.js';
@@ -29,7 +29,7 @@ function tasks({ list, count } = { list: [], count: 0 }) {
 
 function stateCard(id, state, why) {
   if (!state) return card('State', empty(why.holder?.once?.run ? NO_STATE_YET : NO_STATE));
-  if (state instanceof Error) return card('State', notice(state.message));
+  if (state instanceof Error) return card('State', notice(withCommands(state.message)));
   const edit = session.canWrite && h('button', { onclick: () => editState(id, state) }, 'Edit');
   return card(['State', muted(`version ${state.version}`), edit], h('pre.state', {}, value(indent(state.text))));
 }

@@ -1,6 +1,7 @@
 // The dialogs that change something. Each goes from its form, if it has one, to a confirmation, and then to the result.
 import { ask, session } from './api.js';
 import { code, h, muted, notice } from './dom.js';
+import { noteWrite } from './live.js';
 import { excerpt, indent, value } from './values.js';
 
 const UNKNOWN_OUTCOMES = ['unreachable', 'noconnection', 'node_receive_timeout', 'timeout'];
@@ -36,7 +37,7 @@ function open({ title, fields, verb, review }) {
     const place = session.cluster && h('p', {}, muted(`In ${session.cluster}`));
     show([change.summary, place, error && notice(h('span.exact', {}, explain(error)))], buttons, () => {
       show(change.summary, muted('Waiting for the cluster…'));
-      change.send().then(result => show(result, button('Close', close)), failure => confirm(change, failure));
+      change.send().finally(noteWrite).then(result => show(result, button('Close', close)), failure => confirm(change, failure));
     });
   }
 

@@ -2,7 +2,7 @@
 import { ask, session } from './api.js';
 import { abandon } from './changes.js';
 import { card, childLink, code, counted, due, duration, empty, h, heading, link, muted, notice, number, offsetOf,
-  pager, runLink, stateBadge, table, time } from './dom.js';
+  pager, runLink, stateBadge, table, time, withCommands } from './dom.js';
 import { live } from './live.js';
 import { cutMark, excerpt, value } from './values.js';
 
@@ -11,9 +11,9 @@ function failure(cause, error) {
     h('pre', {}, error.replace(`${cause?.place}: `, '')));
 }
 
-export function whereabouts({ holder, waiting, text }) {
+export function whereabouts({ holder, waiting, text, is_hindered: isHindered }) {
+  if (isHindered) return notice(withCommands(`It ${text}`), 'warn');
   if (waiting === 'asleep') return h('p.bar', {}, stateBadge('asleep'), muted(holder ? `on ${holder.node}` : 'in the database'));
-  if (waiting || !holder || holder.silent) return notice(`It ${text}`, 'warn');
   return h('p.bar', {}, stateBadge(holder.once?.suspended ? 'suspended' : 'awake'),
     muted(`on ${holder.node}`, holder.mailbox && !holder.once?.run?.task && `, with ${counted(holder.mailbox, 'queued message')}`));
 }
