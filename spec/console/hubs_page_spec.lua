@@ -31,8 +31,8 @@ describe("the console of a cluster without actors", function()
     for i = 1, 2 do nodes[i] = commands.name() .. "@127.0.0.1" end
     for i, name in ipairs(nodes) do
       commands.phub { "run", "spec/support/inspected_app.lua", "--shell",
-        "--name", name, "--join", nodes[3 - i], "hall",
-        "cellar", MARKUP }
+        "--name", name, "--join", nodes[3 - i], "--label", "floor=" .. i,
+        "hall", "cellar", MARKUP }
     end
     eventually(function()
       local ok, text = pcall(evaluate, '#phub.nodes "rooms"')
@@ -288,6 +288,28 @@ describe("the console of a cluster without actors", function()
     assert.equal("checkbox", view:focused())
     picture "messages"
     evaluate 'process.kill(process.whereis "caller", "kill")'
+  end)
+
+  it("shows the labels of nodes, and filters a hub's children and their events by tag", function()
+    evaluate [[
+      local function open(id, tag)
+        local spec = { id = id, start = { "spec.support.inspected", "start" } }
+        local options = { awaitable = true, child_metadata = { [id] = { tag = tag } } }
+        assert(phub.start_child("rooms", spec, options):await():format())
+        phub.cast("rooms", id, { "fail", "once" })
+      end
+      open("suite", "acme")
+      open("loft", "globex")]]
+    visit ""
+    see("floor=2", "table")
+    visit "hub?hub=rooms"
+    see("floor=1", ".place .labels")
+    see("loft", "table")
+    view:type(".filter [name=tag]", "acme\n")
+    eventually(function() return count ".place .chip" == 1 and count "tbody tr" == 1 end, MS)
+    see("suite", ".places")
+    see("suite", "table")
+    picture "tag"
   end)
 
   it("fits a long id on a narrow screen", function()

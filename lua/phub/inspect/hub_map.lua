@@ -59,12 +59,14 @@ function hub_map.events_here(hub_id)
 end
 
 -- The child whose id is the text, and those with events, are always among the ids of their place.
+---@param tag? string
 ---@param events phub.hub_map.event[]
 ---@return phub.hub_map.place[]
-local function read_places(hub_id, text, events)
-  local by_name, places, is_preferred = {}, {}, { [text] = true }
+---@return table<string, true>  those of these children that were found
+local function read_places(hub_id, text, tag, events)
+  local by_name, places, is_preferred, is_found = {}, {}, { [text] = true }, {}
   for _, event in ipairs(events) do is_preferred[event.id] = true end
-  inspect.children({ hub = hub_id }, function(ids, place)
+  inspect.children({ hub = hub_id, tag = tag }, function(ids, place)
     local name = place.node or place.waiting --[[@as string]]
     local known = by_name[name] or { node = place.node, waiting = place.waiting, count = 0, ids = {} }
     by_name[name] = known
@@ -72,6 +74,7 @@ local function read_places(hub_id, text, events)
       if text == "" or id:find(text, 1, true) then
         known.count = known.count + 1
         if is_preferred[id] then
+          is_found[id] = true
           table.insert(known.ids, 1, id)
           known.ids[MAX_IDS + 1] = nil
         elseif known.count <= MAX_IDS then
@@ -81,7 +84,7 @@ local function read_places(hub_id, text, events)
     end
   end)
   for i, name in ipairs(sorted_keys(by_name)) do places[i] = by_name[name] end
-  return places
+  return places, is_found
 end
 
 local function add_events(map, hub_id)
@@ -102,10 +105,12 @@ end
 
 ---@param hub_id string
 ---@param text string  only children whose id contains it
+---@param tag? string  only children with it. The answer repeats it, because 0.10.0 ignores it
 ---@return table?, phub.error?
-function hub_map.read_here(hub_id, text)
+function hub_map.read_here(hub_id, text, tag)
   local status = inspect.status(ASK_MS)
-  local map = { problems = {}, zones = status.zones, moves = 0, restarts = 0, shares = {} }
+  local map = { problems = {}, zones = status.zones, labels = status.labels, tag = tag, moves = 0, restarts = 0,
+    shares = {} }
   for _, hub in ipairs(status.hubs) do
     if hub.id == hub_id then map.hub = hub end
   end
@@ -114,18 +119,23 @@ function hub_map.read_here(hub_id, text)
     if (problem.hub or hub_id) == hub_id then table.insert(map.problems, problem) end
   end
   add_events(map, hub_id)
-  map.places = read_places(hub_id, text, map.events)
+  local is_found
+  map.places, is_found = read_places(hub_id, text, tag, map.events)
+  for i = tag and #map.events or 0, 1, -1 do
+    if not is_found[map.events[i].id] then table.remove(map.events, i) end
+  end
   return map
 end
 
 --- The same from any node that runs the hub.
 ---@param hub_id string
 ---@param text string
+---@param tag? string
 ---@return table?, phub.error?
-function hub_map.read(hub_id, text)
+function hub_map.read(hub_id, text, tag)
   local node = not inspect.hubs(hub_id) and find_hubs()[hub_id]
-  if node then return ask.node(node, { "hub_map", "read_here", hub_id, text }, READ_MS) end
-  return hub_map.read_here(hub_id, text)
+  if node then return ask.node(node, { "hub_map", "read_here", hub_id, text, tag }, READ_MS) end
+  return hub_map.read_here(hub_id, text, tag)
 end
 
 return hub_map

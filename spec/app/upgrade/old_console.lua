@@ -70,6 +70,31 @@ for _, console in ipairs { at_old, consoles.start(new.name, "--write") } do
   end
 end
 assert.equal(0, commands.phub { "status", "--at", old.name }:wait(MS).code)
+
+-- Values and problems, between a console and a node of either release.
+local LONG = ('"%s"'):format(("x"):rep(200))
+for i, holder in ipairs { old, new } do
+  local id = job_on(at_old, holder)
+  at_old:ask("call", { id = id, method = "keep", args = LONG, key = "keep" })
+  assert.equal(0, phub("cast", id, "order", "nails"))
+  for _, pair in ipairs { { old }, { new }, { new, other } } do
+    local asked, tree = pair[1], pair[2]
+    local console = consoles.of(commands.phub({ "console", "--at", asked.name }, { env = {} }, tree))
+    local change = console:ask("history", { id = id, offset = 0 }).items[1].changes.value
+    assert.matches('^"xxx.*%.%.%.', change.new.text)
+    if holder == new and asked == new then assert.is_true(change.new.is_cut) end
+    local fields = console:ask("find", { type = "job", where = { "done=1" }, order = "", after = "" }).items[1].fields
+    assert.equal("1", tree and fields.done or fields.done.text)
+    eventually(function()
+      local casts = console:ask "overview".status.problems[1]
+      local lists_all = asked == old or holder == old or casts and #casts.children == 2
+      return casts and casts.kind == "failing_casts" and casts.count == i and lists_all
+    end, MS)
+    console.process:kill()
+  end
+end
+local _, refusal = at_old:post("/api/hub", { hub = "actors", text = "", tag = "acme" })
+assert.equal("not_supported", refusal.error.code)
 old.process:kill()
 local pulse = eventually(function() return at_old:ask "pulse" end, MS)
 assert.equal(new.name, pulse.node)

@@ -42,11 +42,15 @@ local function explain_waits(node, hub, places)
   return waits
 end
 
-requests.hub = { fields = { hub = is_text, text = is_text }, run = function(_, given, cluster)
+local HUB_FIELDS = { hub = is_text, text = is_text, tag = is_text }
+
+requests.hub = { fields = HUB_FIELDS, defaults = { tag = "" }, run = function(_, given, cluster)
   local node, problem = cluster:node_with(given.hub)
   if not node then return nil, problem end
-  local map, err = node:ask({ "hub_map", "read", given.hub, given.text }, ANSWER_MS)
+  local tag = unless_empty(given.tag)
+  local map, err = node:ask({ "hub_map", "read", given.hub, given.text, tag }, ANSWER_MS)
   if not map then return nil, err end
+  if map.tag ~= tag then return nil, core.error("not_supported", "Upgrade the console's node to filter by tag.") end
   map.waits = explain_waits(node, given.hub, map.places)
   map.counts = map.shares and cluster:tally(given.hub, map.shares) or { moves = map.moves, restarts = map.restarts }
   map.gaps = inspection.gaps(map.failed)

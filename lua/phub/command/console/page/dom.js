@@ -102,11 +102,20 @@ export function pager(view, params, { total, size }) {
     end < total && [button('Next', end), button('Last', Math.floor((total - 1) / size) * size)]);
 }
 
-// A form with one field, which becomes a parameter of the view's URL.
-export function filter(view, params, name, placeholder) {
-  const input = h('input', { name, value: params[name], placeholder, 'aria-label': 'Filter', spellcheck: 'false' });
-  const onsubmit = () => { location.hash = url(view, { ...params, [name]: input.value.trim() }); };
-  return h('form.filter', { onsubmit }, input, h('button', {}, 'Filter'));
+// A form whose fields become parameters of the view's URL. `fields` has the placeholder of each.
+export function filter(view, params, fields) {
+  const inputs = Object.entries(fields).map(([name, placeholder]) =>
+    h('input', { name, value: params[name], placeholder, 'aria-label': `Filter by ${name}`, spellcheck: 'false' }));
+  const onsubmit = () => {
+    location.hash = url(view, { ...params, ...Object.fromEntries(inputs.map(input => [input.name, input.value.trim()])) });
+  };
+  return h('form.filter', { onsubmit }, inputs, h('button', {}, 'Filter'));
+}
+
+// Of a status or a hub's map. A node of 0.10.0 reports only zones.
+export function nodeLabels({ labels, zones }, node) {
+  const own = labels?.[node] ?? (zones?.[node] && { zone: zones[node] });
+  return own && h('div.labels', {}, sorted(own).map(([name, text]) => badge('label', `${name}=${text}`)));
 }
 
 // ---- values

@@ -1,7 +1,7 @@
 // A hub: its nodes with their children, and the moves, restarts and problems as they happen.
 import { ask, session } from './api.js';
-import { badge, card, childLink, counted, duration, filter, h, heading, link, muted, notice, number, stateBadge, sum, table,
-  tile, time, unlessStale, update, withCommands } from './dom.js';
+import { badge, card, childLink, counted, duration, filter, h, heading, link, muted, nodeLabels, notice, number, stateBadge,
+  sum, table, tile, time, unlessStale, update, withCommands } from './dom.js';
 import { absenceOf, live, nodesThatAre } from './live.js';
 import { problems } from './problems.js';
 
@@ -11,7 +11,8 @@ const SAMPLE = 8;
 const MAX_DOTS = 200;
 const WAITING = { asleep: 'Asleep', backoff: 'Waiting for a restart', moving: 'Being placed or moved',
   blocked: 'Has blocked its node',
-  node_down: 'Waiting for a node', partitioned: 'Waiting for a quorum', state: 'Waiting for a state' };
+  labels: 'Waiting for a node with their labels', node_down: 'Waiting for a node',
+  partitioned: 'Waiting for a quorum', state: 'Waiting for a state' };
 const ABSENCES = { lost: 'The other nodes do not reach it.', stopped: 'It was stopped.', gone: 'It is no member now.' };
 const CAUSES = { placement: () => 'as the distribution strategy has chosen', request: () => 'on request',
   loss: from => `after ${from} was lost`, stop: from => `because ${from} was stopped`,
@@ -42,7 +43,7 @@ function children(map, place, text, perDot) {
   const fresh = new Map([...latest].filter(([, event]) => isFresh(event) && event.node === place.node));
   const chips = names => h('div.chips', {}, names.map(id => chip(map.hub.id, id, fresh.get(id))));
   const names = ids.toSorted(byName);
-  if (count === 0) return muted(text ? 'No child matches.' : 'No child runs here.');
+  if (count === 0) return muted(text || map.tag ? 'No child matches.' : 'No child runs here.');
   if (count <= MAX_NAMED) return chips(names);
   const preferred = [text, ...[...fresh.keys()].reverse()].filter(id => names.includes(id));
   const sample = [...new Set([...preferred, ...names])].slice(0, SAMPLE);
@@ -57,7 +58,7 @@ function places(map, text) {
   const placeOf = node => map.places.find(place => place.node === node) ?? { node, count: 0, ids: [] };
   const box = (tone, title, state, place) => h(`section.card.place.${tone}`, {},
     h('h2', {}, h('span', {}, title), state, h('b', {}, number(place.count))),
-    h('div', {}, tone in ABSENCES ? absence(tone, place.node) : children(map, place, text, perDot)));
+    h('div', {}, nodeLabels(map, place.node), tone in ABSENCES ? absence(tone, place.node) : children(map, place, text, perDot)));
   const absence = (state, node) => muted(ABSENCES[state], missing.includes(node) && ' Children wait for its storage.');
   function stateOf(node) {
     if (!nodes.includes(node) && !(node in running)) return absenceOf(node);
@@ -69,8 +70,7 @@ function places(map, text) {
   const hasDots = map.places.some(place => place.count > MAX_NAMED);
   return [
     h('div.places', {},
-      names.map(node => box(stateOf(node), link('processes', { node }, node),
-        [stateBadge(stateOf(node)), map.zones?.[node] && muted(map.zones[node])], placeOf(node))),
+      names.map(node => box(stateOf(node), link('processes', { node }, node), stateBadge(stateOf(node)), placeOf(node))),
       map.places.filter(place => place.waiting && place.count > 0)
         .map(place => box(place.waiting === 'asleep' ? 'asleep' : 'waiting', WAITING[place.waiting] ?? place.waiting, null, place))),
     h('p.bar', {}, h('span.chip.moved', {}, 'moved'),
@@ -104,11 +104,11 @@ function waits({ hub, waits: list }) {
   return rows.length > 0 && card('Why children wait', table(['Child', 'Reason'], rows));
 }
 
-export function hub({ hub: id = '', text = '' }, signal) {
+export function hub({ hub: id = '', text = '', tag = '' }, signal) {
   const source = muted();
-  return [heading(`Hub ${id}`, source), filter('hub', { hub: id, text }, 'text', 'Part of a child\'s id'),
+  return [heading(`Hub ${id}`, source), filter('hub', { hub: id, text, tag }, { text: 'Part of a child\'s id', tag: 'Tag' }),
     live(signal, async () => {
-      const map = await ask('hub', { hub: id, text }, signal);
+      const map = await ask('hub', { hub: id, text, tag }, signal);
       update(source, unlessStale(counted(map.problems.length, 'problem'), 'not current'));
       return [map.gaps.map(gap => notice(`${gap}. Its moves and restarts are not shown.`, 'warn')), totals(map),
         map.problems.length > 0 && problems(map.problems), waits(map), places(map, text), events(map, text)];

@@ -1,6 +1,7 @@
 // The cluster at a glance.
 import { ask, session } from './api.js';
-import { card, counted, h, heading, hubLink, muted, number, stateBadge, sum, table, tile, unlessStale, update } from './dom.js';
+import { card, counted, h, heading, hubLink, muted, nodeLabels, number, stateBadge, sum, table, tile, unlessStale, update }
+  from './dom.js';
 import { absenceOf, live } from './live.js';
 import { problems } from './problems.js';
 
@@ -27,11 +28,11 @@ function nodes(status, counters) {
   }
   const rows = [...new Set([...status.nodes, ...listed('missing'), ...Object.keys(session.states)])].sort().map(name => {
     const { metrics, version } = counters[name] ?? {};
-    return [name, stateOf(name), status.zones?.[name] ?? muted('none'),
+    return [name, stateOf(name), nodeLabels(status, name) ?? muted('none'),
       number(sum(status.hubs.map(hub => hub.running[name] ?? 0))),
       metrics && `${number(metrics.memory_bytes / 2 ** 20)} MiB`, version];
   });
-  return card('Nodes', table(['Node', 'State', 'Zone', 'Awake', 'Memory', 'Release'], rows));
+  return card('Nodes', table(['Node', 'State', 'Labels', 'Awake', 'Memory', 'Release'], rows));
 }
 
 function hubs(status) {

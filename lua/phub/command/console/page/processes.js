@@ -21,7 +21,7 @@ export function processes({ by = 'mailbox', text = '', node = '' }, signal) {
   const sorter = ([key, title]) => link('processes', { by: key, text, node }, title, key === by && ' ↓');
   const source = muted();
   return [heading('Processes', source),
-    filter('processes', { by, text, node }, 'text', 'Part of a pid, a child\'s id, a name, a hub or a module'),
+    filter('processes', { by, text, node }, { text: 'Part of a pid, a child\'s id, a name, a hub or a module' }),
     live(signal, async () => {
       const answer = await ask('processes', { by, text, node }, signal);
       const first = answer.rows.length < answer.count ? `the first ${answer.rows.length} of ` : '';
@@ -127,7 +127,7 @@ export function process(params, signal) {
   const skip = Math.max(0, parseInt(params.skip) || 0);
   return [heading(target, path && link('process', { target, hub }, 'Show all'), muted(),
     h('a.button', { href: url('tail', { target, hub }) }, 'Live tail')),
-    filter('process', { target, hub, path }, 'path', 'A part, such as  state.players["ann"]  or  messages[1]'),
+    filter('process', { target, hub, path }, { path: 'A part, such as  state.players["ann"]  or  messages[1]' }),
     live(signal, async () => {
       const { reports, resting: others, gaps, failures = [] } = await ask('inspect', { target, hub, path, skip }, signal);
       const paramsOf = child => ({ target, hub: child.id === target ? child.hub : hub });

@@ -44,7 +44,7 @@ export function tail({ target = '', hub = '', messages }, signal) {
     heading('Live tail', muted(`the last ${MAX_LINES} ${hasActors ? 'methods' : 'callbacks'}, the newest first`),
       h('label.switch', {}, h('input', { type: 'checkbox', role: 'switch', checked: hasMessages, onchange }), 'Messages and replies'),
       h('button', { onclick }, 'Pause')),
-    filter('tail', { target, messages }, 'target', `${hasActors ? 'type,  type:name,  or the' : 'The'} id, name or pid of a server`),
+    filter('tail', { target, messages }, { target: `${hasActors ? 'type,  type:name,  or the' : 'The'} id, name or pid of a server` }),
   ];
   if (!target && !hasActors) return [head, card(null, empty('Name a child or another server to see its callbacks.'))];
   return [

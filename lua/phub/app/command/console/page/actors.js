@@ -39,7 +39,7 @@ export function actors(params, signal) {
   }
   return [
     heading(type, total, h('a.button', { href: url('tail', { target: type }) }, 'Live tail')),
-    filter('actors', { type, order, where: params.where }, 'where', 'status=open  price>=100  price<500  city="New York"'),
+    filter('actors', { type, order, where: params.where }, { where: 'status=open  price>=100  price<500  city="New York"' }),
     live(signal, async () => {
       const page = await ask('find', { ...query, order, after }, signal);
       count(page).catch(error => `not counted: ${error.message}`).then(text => update(total, text));
