@@ -150,6 +150,7 @@ describe("stuck_callback", function()
     local code, text = command "status"
     assert.equal(1, code)
     assert.matches("hub h: child c1 has been in one wait.*5 more processes have been.*callback_timeout", text)
+    assert.matches("children: c4, c5, c6, c7, c8", text)
     assert.equal(0, (command "ready"))
     cluster[1]:run(function()
       for i = 1, 8 do process.kill(phub.get_pid("h", "c" .. i), "kill") end

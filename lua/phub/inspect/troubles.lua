@@ -76,9 +76,12 @@ local function report_processes(report, symptom, pids)
     local finding = describe(pids[i], symptom)
     if finding then report(finding) end
   end
-  local rest = #pids - NAMED_PROCESSES
-  if rest == 1 then report { text = "1 more process " .. TEXTS[symptom].one } end
-  if rest > 1 then report { text = ("%d more processes %s"):format(rest, TEXTS[symptom].several), count = rest } end
+  local rest, ids = #pids - NAMED_PROCESSES, {}
+  if rest < 1 then return end
+  for i = NAMED_PROCESSES + 1, #pids do ids[#ids + 1] = (core.process_view(pids[i]) or {}).id end
+  local texts = TEXTS[symptom]
+  local text = rest == 1 and "1 more process " .. texts.one or ("%d more processes %s"):format(rest, texts.several)
+  report { text = text, count = rest, children = ids[1] and ids }
 end
 
 ---@type phub.problem.kind
