@@ -159,7 +159,7 @@ local function partial_table(text) return cut("{" .. MARK .. text .. "}", VALUE_
 ---@return phub.excerpt.cut? old_cut
 ---@return phub.excerpt.cut? new_cut
 function excerpts.change(old, new)
-  local shorten, from = excerpts.value, nil
+  local shorten, from = excerpts.value, 1
   if type(old) == "string" and type(new) == "string" then
     shorten, from = part_of, find_start(old, new)
   elseif type(old) == "table" and type(new) == "table" then

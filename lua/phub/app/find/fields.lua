@@ -36,9 +36,10 @@ function fields.is_list(list, most)
 end
 
 --- A copy with only the listed fields, or `all` itself if there is no list.
----@param all table<string, phub.find.value>
+---@generic T
+---@param all table<string, T>
 ---@param names? string[]
----@return table<string, phub.find.value>
+---@return table<string, T>
 function fields.pick(all, names)
   if not names then return all end
   local picked = {}

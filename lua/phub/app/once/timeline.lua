@@ -174,7 +174,9 @@ function timeline.of(self)
   local attempt_began = run and core.wall() - math.floor(core.now() - run.began_at)
   local waiting = journal and due_times.open_wait(journal)
   local wait = waiting and { problem = run and run.wait_problem }
-  if wait then wait.text = entries.text(waiting.body, self.host.describe_message, timeline.showing(wait)) end
+  if waiting and wait then
+    wait.text = entries.text(waiting.body, self.host.describe_message, timeline.showing(wait))
+  end
   local described = {
     id = run_ids.of_callback(self),
     began = message.notes and message.notes[0] or attempt_began,

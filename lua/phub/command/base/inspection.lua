@@ -32,6 +32,7 @@ local IS_ROOT = { state = true, messages = true, children = true }
 ---@field resting phub.inspection.resting[]
 ---@field gaps string[]  a sentence for each node that is left out
 ---@field is_unsure boolean  such a node has not answered
+---@field failures? table[]  which the console adds
 
 --- Adds a path to a query. One that does not begin with a root is a path in the state.
 ---@param query phub.processes.query
