@@ -1,4 +1,5 @@
 -- Tests the service on simulated nodes. Run with: busted --lua=lua5.4 examples/pollers/pollers_spec.lua
+---@diagnostic disable: undefined-field  -- busted extends `assert`
 package.path = "examples/pollers/?.lua;" .. package.path
 local phub = require "phub"
 local testing = require "phub.testing"
@@ -24,7 +25,7 @@ end
 local function count_by_group(cluster, tenant)
   return cluster[1]:run(function()
     local counts, labels = {}, phub.labels "pollers"
-    for _, child in ipairs(phub.children("pollers", { tag = tenant })) do
+    for _, child in ipairs(assert(phub.children("pollers", { tag = tenant }))) do
       local group = labels[next(child.instances)].group
       counts[group] = (counts[group] or 0) + 1
     end

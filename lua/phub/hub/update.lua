@@ -72,7 +72,7 @@ end
 ---@param ms number
 ---@param edit fun(child: phub.child)
 ---@return boolean? has_changed
----@return phub.update_error?
+---@return phub.error?
 local function update_child(hub, child, ms, edit)
   if release.has_members_before(hub, release.V0_11) then
     return nil, core.error("not_supported", "update_children works once all nodes of the hub are upgraded")
@@ -88,8 +88,12 @@ local function update_child(hub, child, ms, edit)
   if not has_changed and not has_replicas then return false end
   local goal = selection.is_same(from.spec, to.spec) and "settled" or "running"
   err = delegate { hub = hub, from = from, to = to, ms = ms, goal = goal, was_down = was_down }
-  if has_changed and (not err or err.restored) then await_news(hub, err and to or from) end
-  if not err then return has_changed end
+  if not err then
+    if has_changed then await_news(hub, from) end
+    return has_changed
+  end
+  ---@cast err phub.update_error
+  if has_changed and err.restored then await_news(hub, to) end
   err.restored = err.restored or false
   return nil, err
 end
@@ -104,10 +108,11 @@ function update.update_children(hub, which, edit, options)
   local result, err = rolling.run("update_children", hub, which, options, function(hub_id, child, ms)
     return update_child(hub_id, child, ms, edit)
   end)
-  ---@cast err phub.update_error?
-  local is_untouched = err and err.id and err.restored == nil -- the child's node was never asked
+  if not err then return result end
+  ---@cast err phub.update_error
+  local is_untouched = err.id and err.restored == nil -- the child's node was never asked
   if is_untouched and err.code ~= "no_child" then err.restored = true end
-  return result, err
+  return nil, err
 end
 
 return update
