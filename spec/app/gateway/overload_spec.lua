@@ -57,6 +57,18 @@ describe("an overloaded gateway", function()
     assert.matches("\nphub_gateway_overloaded_total [1-9]", node:metrics())
   end)
 
+  it("lets the handshakes of devices wait instead", function()
+    local node = start { gateway = "timeout = 4000, budgets = { calls = 80 }" }
+    local connections = {}
+    for i = 1, 130 do connections[i] = websocket.begin(node, nil, "/devices/" .. i) end
+    local began = uv.hrtime()
+    for _, connection in ipairs(connections) do
+      local status = connection:response()
+      local has_waited = uv.hrtime() - began > 3e9 -- on a slow machine, the timeout passes
+      assert.is_true(status == 101 or has_waited, status)
+    end
+  end)
+
   for what, case in pairs {
     ["calls that queue in a few mailboxes"] = { 80, among(4, "compute"), { ms = 15 } },
     ["calls that are too short to be preempted"] = { 400, among(400, "compute"), { ms = 2 } },

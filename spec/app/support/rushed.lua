@@ -43,6 +43,13 @@ phub.gateway.route("POST /compute", function()
   return {}
 end)
 
+phub.gateway.socket("/devices/{name}", {
+  accept = function(request)
+    compute(15)
+    return { sub = request.params.name }
+  end,
+})
+
 phub.gateway.route("POST /login", function()
   runs = runs + 1
   return { json = crypto.verify_password("password", nil) }

@@ -26,7 +26,7 @@ local SMALL_MESSAGE = 4096              -- is never refused: each socket holds o
 local READ_SLOTS = 8
 local FIND_SLOTS, MAX_FINDS, MAX_FINDS_OF_USER, FIND_WAIT_MS = 4, 256, 32, 1000
 local MAX_HOLD_MS = 60000
-local STOP_POLL_MS = 50
+local STOP_POLL_MS, OVERLOAD_POLL_MS = 50, 50
 local PAUSES = backoff(1, 100)
 local MIN_QUEUE = overload.MIN_QUEUE
 local OVERLOADED = failure.did_not_run "the service is overloaded"
@@ -68,12 +68,14 @@ function admission.admit(lease, config, body, kind, def, name, in_lane)
     flow = overload.new_flow(config.timeout)
     config.budgets.flows[kind] = flow
   end
-  if flow.in_progress >= MIN_QUEUE then
+  while flow.in_progress >= MIN_QUEUE do
     if now() >= flow.assess_at then overload.assess(flow) end
-    if flow.queue and is_overloaded(lease.account, flow, def, name, in_lane) then
+    if not (flow.queue and is_overloaded(lease.account, flow, def, name, in_lane)) then break end
+    if not lease.waits_until or now() >= lease.waits_until then
       metrics.overloaded = metrics.overloaded + 1
       return OVERLOADED
     end
+    core.sleep(OVERLOAD_POLL_MS)
   end
   return lease:take_request(bytes, flow)
 end
@@ -85,15 +87,16 @@ function admission.count_served(lease)
   if flow then flow.served = flow.served + 1 end
 end
 
---- Returns `handshake()` when the budget `calls` of a socket's strangers has room for it. A fleet reconnects all at once, and
+--- Returns `handshake(deadline)` when the budget `calls` of a socket's strangers has room for it. A fleet reconnects all at once, and
 --- its devices are strangers until `accept` has run. Those that wait hold a connection, so they share an account of their own.
 ---@generic T
 ---@param lease phub.gateway.lease  of the strangers
 ---@param timeout number
----@param handshake fun(): T  its request must end without a further wait, since the next one is admitted then
+---@param handshake fun(deadline: number): T  its request must end without a further wait, since the next one is admitted then
 ---@return T?, phub.gateway.failure?
 function admission.run_handshake(lease, timeout, handshake)
   local account = lease.account
+  local deadline = now() + timeout
   account.handshake_slots = account.handshake_slots or Slots.new(account.budgets.budget.calls, math.huge)
   local ticket <close> = assert(account.handshake_slots:join())
   if ticket.turn then
@@ -103,7 +106,7 @@ function admission.run_handshake(lease, timeout, handshake)
     waiting:add("streams", 1)
     if not ticket:await(timeout) then return nil, NO_TURN end
   end
-  return handshake()
+  return handshake(deadline)
 end
 
 --- Takes the memory of a message for gateway.socket, or refuses. The socket's stream stands for a request in progress.

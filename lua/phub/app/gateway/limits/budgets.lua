@@ -70,6 +70,7 @@ Account.__index = Account
 ---@field account phub.gateway.account
 ---@field actor string|false  the id of the actor at which the lease counts as an unanswered call
 ---@field flow phub.gateway.flow|false  in which it counts as a request in progress
+---@field waits_until? number  for the end of an overload, instead of being refused. Its request must hold a slot
 ---@field is_abandoned? boolean  no client waits for its call
 ---@field latest_casts? table<string, phub.gateway.cast>  of a request or a socket: see route/casts.lua
 ---@field read_ticket? phub.gateway.ticket  of its latest read

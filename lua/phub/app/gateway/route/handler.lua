@@ -195,9 +195,11 @@ end
 ---@param path string[]
 ---@param config phub.gateway.config
 ---@param fn? phub.gateway.handler  runs instead of the route's handler
+---@param waits_until? number  in an overload
 ---@return phub.gateway.response
-function handler.serve(route, request, path, config, fn)
+function handler.serve(route, request, path, config, fn, waits_until)
   request.lease = handler.lease_for(route, request, config)
+  request.lease.waits_until = waits_until
   local denial = admission.admit(request.lease, config, request.body, route)
   return denial and refuse(denial) or run(route, request, path, config, fn or route.handler)
 end

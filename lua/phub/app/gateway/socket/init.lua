@@ -99,7 +99,7 @@ end
 ---@param accept phub.gateway.handler
 ---@return phub.gateway.response
 local function serve_in_turn(route, request, path, config, accept)
-  local function serve() return handler.serve(route, request, path, config, accept) end
+  local function serve(deadline) return handler.serve(route, request, path, config, accept, deadline) end
   if request.user or request.is_backend then return serve() end
   local lease <close> = handler.lease_for(route, request, config)
   local reply, denial = admission.run_handshake(lease, config.timeout, serve)
