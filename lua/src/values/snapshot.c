@@ -42,7 +42,7 @@ static uint64_t address_of(lua_State *L, int index) {
   return (uintptr_t)lua_topointer(L, index);
 }
 
-static cell cell_of(lua_State *L, int index) {
+[[gnu::always_inline]] static inline cell cell_of(lua_State *L, int index) {
   switch (lua_type(L, index)) {
   case LUA_TNIL:
     return (cell){.kind = NIL};
@@ -69,7 +69,7 @@ static bool is_plain(cell c) {
 }
 
 /* False also for equal long strings at two addresses, and for 0.0 and -0.0. */
-static bool is_identical(lua_State *L, int index, const cell *c) {
+[[gnu::always_inline]] static inline bool is_identical(lua_State *L, int index, const cell *c) {
   if (c->kind == STRING || c->kind == OBJECT) return address_of(L, index) == c->bits;
   if (c->kind == INTEGER)
     return lua_isinteger(L, index) && (uint64_t)lua_tointeger(L, index) == c->bits;
@@ -98,7 +98,7 @@ static void push_cell(lua_State *L, const cell *c) {
 }
 
 /* [-1, +0] */
-static cell keep_top(lua_State *L, snapshot *s) {
+[[gnu::always_inline]] static inline cell keep_top(lua_State *L, snapshot *s) {
   cell c = cell_of(L, -1);
   if (c.kind < STRING) {
     lua_pop(L, 1);
@@ -184,14 +184,16 @@ static void add_member(lua_State *L, walk *w, cell value, cell parent, cell key)
 
 static cell keep_key(lua_State *L, walk *w) {
   uint64_t address = address_of(L, -1);
-  if (!address) return keep(L, w->s, -1);
+  if (!address) {
+    cell key = cell_of(L, -1);
+    return is_plain(key) ? key : keep(L, w->s, -1);
+  }
   cell *known = &w->keys[address / 16 % KNOWN_KEYS];
   if (known->bits != address) *known = keep(L, w->s, -1);
   return *known;
 }
 
 static bool is_readable(lua_State *L) {
-  if (lua_rawequal(L, TABLE, UNREAD)) return false;
   if (!lua_getmetatable(L, TABLE)) return true;
   lua_gettable(L, OPAQUE);
   bool is_opaque = lua_toboolean(L, -1);
@@ -228,13 +230,14 @@ static int add(lua_State *L) {
   for (int i = SKIPPED; i <= CLOSURES; i++) lua_getfield(L, OPTIONS, options[i - SKIPPED]);
   luaL_argcheck(L, lua_istable(L, CLOSURES), OPTIONS, "closures expected");
   w.skips = lua_istable(L, SKIPPED);
+  uint64_t unread = address_of(L, UNREAD);
   uint32_t at = s->member_count;
   cell root = keep(L, s, VALUE), parent = keep(L, s, PARENT), key = keep(L, s, KEY);
   if (!is_plain(root)) add_member(L, &w, root, parent, key);
   for (; at < s->member_count; at++) {
     cell value = s->members[at].value;
     int type = lua_rawgeti(L, ANCHORS, value.anchor);
-    bool is_copied = type == LUA_TTABLE && is_readable(L);
+    bool is_copied = type == LUA_TTABLE && value.bits != unread && is_readable(L);
     if (is_copied) copy_table(L, &w, value);
     s->members[at].is_copied = is_copied;
     s->members[at].end = s->entry_count;
