@@ -4,14 +4,18 @@
 #include "values/advice.h"
 
 lph_hub *lph_hub_to(lua_State *L, lph_ctx *ctx, int idx) {
-  if (lua_type(L, idx) == LUA_TSTRING) {
+  int type = lua_type(L, idx);
+  if (type == LUA_TSTRING) {
     size_t n;
     const char *id = lua_tolstring(L, idx, &n);
     ph_hub *h = ph_node_hub(lph_node(ctx), id, n);
     return h ? ph_hub_user(h) : NULL;
   }
-  lph_hub *hub = luaL_testudata(L, idx, LPH_HUB);
-  return hub && hub->h ? hub : NULL;
+  if (type != LUA_TUSERDATA || !lua_getmetatable(L, idx)) return NULL;
+  bool is_hub = lua_topointer(L, -1) == ctx->hub_class; /* luaL_testudata would look its name up */
+  lua_pop(L, 1);
+  lph_hub *hub = lua_touserdata(L, idx);
+  return is_hub && hub->h ? hub : NULL;
 }
 
 bool lph_hub_is(lua_State *L, int idx) {

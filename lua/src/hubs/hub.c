@@ -17,10 +17,10 @@
 
 /* hub.hub_id, hub.pid, and the methods in upvalue 1 */
 static int hub_index(lua_State *L) {
-  lph_hub *hub = luaL_checkudata(L, 1, LPH_HUB);
   lua_settop(L, 2);
   lua_pushvalue(L, 2);
   if (lua_rawget(L, lua_upvalueindex(1)) != LUA_TNIL || lua_type(L, 2) != LUA_TSTRING) return 1;
+  const lph_hub *hub = luaL_checkudata(L, 1, LPH_HUB);
   const char *key = lua_tostring(L, 2);
   if (strcmp(key, "hub_id") == 0) {
     lua_pushlstring(L, hub->id, hub->id_len);
@@ -281,9 +281,10 @@ static const luaL_Reg functions[] = {{"hub_start", lph_hub_start},
                                      {NULL, NULL}};
 
 /* `hub_methods` in the module table: Lua adds what is written there. */
-static void open_objects(lua_State *L) {
+static void open_objects(lph_ctx *ctx, lua_State *L) {
   lua_newtable(L);
   luaL_newmetatable(L, LPH_HUB);
+  ctx->hub_class = lua_topointer(L, -1);
   lua_pushvalue(L, -2);
   lua_pushcclosure(L, hub_index, 1);
   lua_setfield(L, -2, "__index");
@@ -302,7 +303,7 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_msg_open(L);
   lph_list_open(L);
   lph_page_open(L);
-  open_objects(L);
+  open_objects(ctx, L);
   lph_setfuncs(ctx, L, functions);
   lph_setfuncs(ctx, L, lph_op_functions);
   lph_read_open(ctx, L);
