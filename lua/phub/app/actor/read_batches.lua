@@ -134,7 +134,7 @@ local function run_here(id, reads, is_slow, known)
   local child = pid and once.instance_of(pid)
   local commit <close> = def and child and commits.take(def, child)
   local packed = commit and commit.packed
-  if not (commit and packed) then return not_here() end
+  if not (def and name and commit and packed) then return not_here() end
   local summary = core.once_saved_record(pid, format.SUMMARY)
   if summary == false then return not_here() end
   local revision = core.state_revision(packed, summary and core.state_pack(summary))

@@ -73,7 +73,7 @@ function Shared:trusts(reader) return self.has_kept[reader] == true and not chan
 function Shared:restore(reader)
   if not self.snapshot then return false end
   local changes = self.snapshot:changes()
-  for _, change in ipairs(changes) do rawset(change.container, change.key, change.old) end
+  for _, change in ipairs(changes) do rawset(change.container --[[@as table]], change.key, change.old) end
   local has_changed, tables, metatables = changes[1] ~= nil, self.tables, self.metatables
   for i = 1, #tables do
     if (metatable_of(tables[i]) or false) ~= metatables[i] then
