@@ -89,4 +89,19 @@ describe("the list of problems", function()
     cluster:sleep(25000)
     assert.same({}, all_of(node, "crash_loop"))
   end)
+
+  it("keeps only some of the large errors of temporary children", function()
+    local cluster <close> = testing.cluster { nodes = 1, timeout = 200000 }
+    cluster[1]:run(serve_rooms)
+    local crashed, with_error = cluster[1]:run(function()
+      for i = 1, 40 do
+        local job = { id = "job" .. i, start = { "spec.support.inspected", "start" }, restart = "temporary" }
+        phub.call("rooms", job, { "fail", { ("x"):rep(1 << 20) } })
+      end
+      local all, kept = require "phub.core".hub_crashes("rooms", 1), 0
+      for _, series in ipairs(all) do kept = kept + (series.reason and 1 or 0) end
+      return #all, kept
+    end)
+    assert.same({ 40, 15 }, { crashed, with_error })
+  end)
 end)

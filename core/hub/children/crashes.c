@@ -5,7 +5,7 @@
 #include "hub/internal.h"
 #include "hub/reports/faults.h"
 
-enum { MOST_SERIES = 10000 };
+enum { MOST_SERIES = 10000, REASONS_BYTES = 16 << 20 };
 
 typedef struct series {
   ph_list by_age; /* in ph_crashes.by_age */
@@ -68,7 +68,9 @@ void ph__note_crash(void *child, const char *worker_id, size_t n, ph_bytes *reas
   s->count++;
   s->last_at = ph_now(h->env);
   ph_bytes_unref(h->env, s->reason);
-  s->reason = ph_bytes_ref(reason);
+  /* An error may be as large as a message, so it is kept only within its share. The log has it. */
+  bool fits = reason->len <= REASONS_BYTES / ph_index_count(&all->series);
+  s->reason = fits ? ph_bytes_ref(reason) : NULL;
   ph_list_remove(&s->by_age);
   ph_list_push(&all->by_age, &s->by_age);
 }
