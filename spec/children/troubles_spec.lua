@@ -158,6 +158,23 @@ describe("stuck_callback", function()
     cluster:sleep(1000)
     assert.same({}, texts(cluster[1]))
   end)
+
+  it("lists the further children of all nodes, also if they have equally many", function()
+    local cluster <close> = start { nodes = 2 }
+    local counts = {}
+    for i = 1, 40 do
+      local id = "c" .. i
+      cast(cluster, id, "sleep", 0)
+      cluster:sleep(100)
+      local node = cluster[1]:run(function() return require "phub.inspect.answers".why(id)[1].nodes[1].node end)
+      counts[node] = (counts[node] or 0) + 1
+      if counts[node] <= 5 then cast(cluster, id, "sleep", math.huge) end
+    end
+    cluster:sleep(6 * MINUTE)
+    local rest = select(2, require "spec.support.operated".problems(cluster[1]))[7]
+    assert.matches("^2 more processes", rest.text)
+    assert.same({ 2, 4 }, { #rest.nodes, #rest.children })
+  end)
 end)
 
 describe("growing_mailbox", function()

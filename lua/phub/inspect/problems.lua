@@ -124,6 +124,10 @@ local function merge(merged, problem)
   if known and known.cause then
     groups.merge(known, problem)
     known.text = groups.text(known.kind, known)
+  elseif known and problem.children then
+    local listed = known.children or {}
+    known.children = table.move(problem.children, 1, #problem.children, #listed + 1, listed)
+    if problem.unlisted then known.unlisted = (known.unlisted or 0) + problem.unlisted end
   end
   if known and known.nodes then
     table.insert(known.nodes, problem.nodes[1])
