@@ -130,11 +130,16 @@ describe("the console's values", function()
           assert.equal(0, command:wait(MS).code, command.errors)
           return command.out
         end
-        local members = {}
-        for i, text in ipairs(SMALL) do members[i] = ('"v%02d":%s'):format(i, text) end
-        local line = '{"name":"all","fields":{%s},"left_out":["v16","v17","v18"]}\n'
-        assert.equal(line:format(table.concat(members, ",")), find "v02=3")
-        assert.equal(('{"name":"all","fields":{"v17":%s}}\n'):format(ALL[17]), find("--select=v17", "--order=v01"))
+        local names, members = {}, {}
+        for i, text in ipairs(ALL) do
+          names[i] = ("v%02d"):format(i)
+          members[i] = ('"%s":%s'):format(names[i], text)
+        end
+        local line = '{"name":"all","fields":{%s,%s,%s},"left_out":["v06","v07","v10","v14","v15","v16","v17","v18"]}\n'
+        assert.equal(line:format(table.concat(members, ",", 1, 5), table.concat(members, ",", 8, 9),
+          table.concat(members, ",", 11, 13)), find "v02=3")
+        assert.equal(('{"name":"all","fields":{%s}}\n'):format(table.concat(members, ",")),
+          find("--select", table.concat(names, ","), "--order=v01"))
       end)
 
       it("are exact in the history, also where one replaces a similar one", function()

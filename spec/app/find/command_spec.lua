@@ -28,6 +28,9 @@ describe("the command", function()
     assert.matches("no actor type itme; its types: item", node:phub(1, "find", "itme"))
     assert.matches("FIELD>=VALUE", node:phub(2, "find", "item", "a>1"))
     assert.matches("a has two conditions", node:phub(2, "find", "item", "a=1", "a=2"))
+    node:put { eve = { a = 7.0, hash = "\xff", login = { token = "t" } } }
+    assert.equal('{"name":"eve","fields":{"a":7.0},"left_out":["hash","login"]}\n',
+      node:phub(0, "find", "item", "a=7", "--json"))
     assert.matches("identifier", node:phub(2, "find", "item", "a.b=1"))
     assert.matches("need no indexes", node:phub(0, "index"))
   end)

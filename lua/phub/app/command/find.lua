@@ -60,13 +60,15 @@ local function print_table(rows, columns, is_csv)
   for _, line in ipairs(lines) do out.line(table.concat(line, ",") .. "\r") end
 end
 
--- A script would take a shortened value for the whole one, so only its name is printed.
+-- Without a selection, only the values that fields can hold are printed. A script would take a shortened value for
+-- the whole one, and a report should not gain the tables and bytes of a state unasked.
 ---@param row phub.find.row
 ---@param select? string[]
 local function print_json(row, select)
   local texts, members, left_out = fields.pick(pages.texts(row), select), {}, {}
   for _, name in ipairs(sorted_keys(texts)) do
-    if texts[name].is_cut then
+    local is_scalar = not texts[name].text:find "^[%[{]"
+    if texts[name].is_cut or not (select or is_scalar) then
       table.insert(left_out, name)
     else
       table.insert(members, json.string(name) .. ":" .. texts[name].text)
