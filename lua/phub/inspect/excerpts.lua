@@ -3,6 +3,7 @@
 -- A shortened value is a string in which "..." stands for the rest. A whole string may look the same, so a flag goes
 -- with it.
 local core = require "phub.core"
+local errors = require "phub.internal.error"
 local utf8_prefix = require "phub.internal.utf8_prefix"
 local value_text = require "phub.internal.value_text"
 
@@ -59,6 +60,10 @@ function excerpts.value(value)
   if kind == "number" or kind == "boolean" or value == nil then return value end
   local copy = small_copy(value)
   if copy then return copy end
+  if errors.is(value) then
+    local message = core.text(value)
+    return cut(message, VALUE_BYTES), #message > VALUE_BYTES and "table" or "nothing"
+  end
   local text, is_cut = value_text.short(value, VALUE_BYTES)
   return text, is_cut and "table" or "nothing"
 end

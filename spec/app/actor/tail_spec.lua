@@ -27,6 +27,14 @@ local function tail(node, ...)
   return process
 end
 
+it("phub tail and phub history print the text of an error that is passed on as a refusal", function()
+  for message, expected in pairs { slow = "slow", [("z"):rep(200)] = ("z"):rep(91) .. "..." } do
+    local line = { outcome = "refused" }
+    require "phub.inspect.excerpts".set_reason(line, require "phub.core".error("timeout", message))
+    assert.equal("refused: timeout: " .. expected, require "phub.command.base.lines".outcome(line))
+  end
+end)
+
 describe("on three nodes,", function()
   local nodes
   setup(function() nodes = gateway.cluster(APP, { "--heartbeat-timeout", "60000" }) end)

@@ -1,5 +1,6 @@
 -- The lines of `phub tail` and `phub history`, as plain text.
 local core = require "phub.core"
+local errors = require "phub.internal.error"
 local excerpts = require "phub.inspect.excerpts"
 local hex = require "phub.internal.hex_escapes"
 local out = require "phub.command.base.print"
@@ -30,6 +31,7 @@ end
 function lines.outcome(ended)
   local reason = ended.reason
   if reason == nil then return ended.outcome end
+  if errors.is(reason) then reason = core.text(reason) end
   return lines.cell(ended.outcome .. ": " .. (type(reason) == "string" and reason or lines.value(reason)))
 end
 
