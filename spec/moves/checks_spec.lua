@@ -26,7 +26,7 @@ local function new_history()
   }
 end
 
-local IS_OF_NODE = { drain = true, leave = true, probe = true, finished = true, final_job = true }
+local IS_OF_NODE = { drain = true, leave = true, probe = true, finished = true, final_job = true, select = true }
 
 local function broken_rules(change)
   local history, journal, rules = new_history(), {}, {}
@@ -48,6 +48,8 @@ local function add_update(history, update)
   history.final.spec = { start = { "module", "start", { "c" } } }
   history.final.metadata = {}
 end
+
+local CHANGED = { changed = 1, unchanged = 0 }
 
 local FAULTS = {
   ["blank-state"] = function(h) h.topic.version = 0 end,
@@ -83,7 +85,13 @@ local FAULTS = {
   ["terminate-skipped"] = function(h) h.terminate = nil end,
   ["update-result"] = function(h) add_update(h, { edit = "spec", code = "busy" }) end,
   ["update-undone"] = function(h) add_update(h, { edit = "broken", code = "timeout", is_alone = true }) end,
-  ["update-lost"] = function(h) add_update(h, { edit = "metadata", revision = 1, result = {} }) end,
+  ["update-lost"] = function(h) add_update(h, { edit = "metadata", revision = 1, result = CHANGED }) end,
+  ["select-result"] = function(h) h.select = { kind = "select", at = 15, ended = 45, code = "timeout" } end,
+  ["select-list"] = function(h)
+    h.plan.children.c.id = "c"
+    h.plan.children.c.hub = "main"
+    h.select = { kind = "select", at = 15, ended = 45, selector = { prefix = "c" }, result = {} }
+  end,
   ["stop-result"] = function(h) h.stop = { kind = "stop", at = 15, ended = 31, result = true } end,
   ["restart-result"] = function(h) h.restart = { kind = "restart", at = 100, ended = 200, result = true } end,
   ["migrate-result"] = function(h)

@@ -20,7 +20,7 @@ plans.FEATURES = {
 
   overlap = 0.5, short_timeout = 0.2, slow_start = 0.2, very_slow_start = 0.03, failing_start = 0.1,
   failing_handover = 0.1, hanging_start = 0.03, stops = 0.12, restarts = 0.12,
-  updates = 0.25,
+  updates = 0.25, selects = 0.6,
 }
 
 function plans.can_skip(name) return plans.FEATURES[name] ~= nil or steps[name] ~= nil end
@@ -175,11 +175,21 @@ local function draw_labels(plan)
   return plan
 end
 
+--- A step may come with some lists of children, and its updates may find their children by a selector.
+local function draw_selectors(plan)
+  for _, step in ipairs(plan.steps) do
+    step.selector = maybe("selects", { prefix = "" }, { prefix = "child" }, { tag = "dynamic" })
+    step.page_size = #plan.ids // math.random(5) + 1
+  end
+  return plan
+end
+
 ---@param skip? table<string, true>  features and steps
 function plans.draw(seed, skip)
   math.randomseed(seed)
   skipped = skip or {}
-  return draw_labels(maybe "strain" and strain.draw(seed, skipped) or draw_gracefully(seed))
+  local plan = maybe "strain" and strain.draw(seed, skipped) or draw_gracefully(seed)
+  return draw_selectors(draw_labels(plan))
 end
 
 --- The labels that a child requires. Every other revision of an update has some.

@@ -6,7 +6,9 @@ local OWN_KINDS = {
   "init", "callback", "terminate", "sent", "stop", "restart", "migrate", "placed", "final", "hang", "loss",
   "misplaced", "update",
 }
-local NODE_KINDS = { "leave", "drain", "undrain", "roll", "published", "defer", "probe", "finished", "final_job" }
+local NODE_KINDS = {
+  "leave", "drain", "undrain", "roll", "published", "defer", "probe", "finished", "final_job", "select",
+}
 
 --- The first entry that passes the test.
 function History.find(entries, test)

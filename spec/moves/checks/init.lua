@@ -7,6 +7,7 @@ local History = require "spec.moves.checks.history"
 local lineage = require "spec.moves.checks.lineage"
 local messages = require "spec.moves.checks.messages"
 local requests = require "spec.moves.checks.requests"
+local selections = require "spec.moves.checks.selections"
 local survival = require "spec.moves.checks.survival"
 local timers = require "spec.moves.checks.timers"
 local topics = require "spec.moves.checks.topics"
@@ -46,6 +47,7 @@ function checks.judge(plan, journal)
   local histories, node_entries = History.split(plan, journal, fail)
   for _, history in ipairs(histories) do
     if history.misplaced[1] then fail("labels", history.misplaced[1], "starts on a node without its labels") end
+    selections.check_child(history)
   end
   if plan.pace then
     survival.check_leaves(plan, node_entries.leave, fail)

@@ -15,6 +15,10 @@ local function check_failure(history, update)
 end
 
 local function check_success(history, update)
+  if update.result.changed + update.result.unchanged == 0 then
+    if not history.stop[1] then history.fail("update-result", update, "its selector misses the child") end
+    return
+  end
   if update.edit == "broken" and update.result.changed > 0 then -- else another update has broken it before
     history.fail("update-result", update, "succeeds with a spec that cannot start")
   end

@@ -74,8 +74,8 @@ function node.start_children()
   for _, id in ipairs(plan.ids) do
     local child = plan.children[id]
     if not child.static then
-      local future = assert(phub.start_child(child.hub, plans.spec_of(child, 1), { awaitable = true, timeout = 60000 }))
-      table.insert(futures, future)
+      local options = { awaitable = true, timeout = 60000, metadata = { tag = "dynamic" } }
+      table.insert(futures, (assert(phub.start_child(child.hub, plans.spec_of(child, 1), options))))
     end
   end
   for _, future in ipairs(futures) do assert(future:await().status == "ok") end

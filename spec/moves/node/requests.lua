@@ -54,6 +54,18 @@ end
 
 function requests.restart(entry) return phub.restart_child("main", entry.child, { timeout = here.CALL_TIMEOUT_MS }) end
 
+--- Returns how often the pages have each id.
+function requests.select(entry)
+  local counts, after = {}, nil
+  repeat
+    local page, err = phub.children("main", entry.selector, { limit = entry.page_size, after = after })
+    if not page then return nil, err end
+    for _, child in ipairs(page) do counts[child.id] = (counts[child.id] or 0) + 1 end
+    after = page.next
+  until not after
+  return counts
+end
+
 local edits = {}
 
 function edits.spec(child, revision)
@@ -68,7 +80,8 @@ function edits.metadata(child, revision) child.metadata.revision = revision end
 function requests.update(entry)
   local function edit(child) edits[entry.edit](child, entry.revision) end
   local timeout = entry.edit == "broken" and BROKEN_UPDATE_MS or UPDATE_MS
-  local result, err = phub.update_children("main", entry.child, edit, { timeout = timeout })
+  local which = entry.selects and { tag = "dynamic", prefix = entry.child } or entry.child
+  local result, err = phub.update_children("main", which, edit, { timeout = timeout })
   entry.restored = err and err.restored
   return result, err
 end
