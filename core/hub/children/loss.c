@@ -48,6 +48,8 @@ void ph_hub_state_refused(const ph_proc *p, const ph_msg *alter) {
   ph_hub *h = c->hub;
   bool was_standby = !alter->ref;
   report(h, c, was_standby ? "its standby cannot take it over" : "it cannot take it over");
+  if (c->extra && c->row->live && !ph__is_outdated(c))
+    c->extra->refused_clock = c->row->live->clock;
   ph_moving notice = {.id = c->row->id, .id_len = c->row->id_len, .num = ph__child_num(c)};
   PH_EACH(ph_member, m, &h->members.all, all) {
     bool may_be_draining = m->phase == PH_INCLUDED && ph__drained(m);

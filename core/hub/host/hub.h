@@ -450,7 +450,8 @@ typedef enum ph_update_stage : uint8_t {
   /* In the other stages the change is stored, and this node has no outdated instance. */
   PH_UPDATE_DOWN, /* the child, or one of its replicas, does not run */
   PH_UPDATE_ASLEEP,
-  PH_UPDATE_RUNS
+  PH_UPDATE_RUNS,
+  PH_UPDATE_RUNS_BLANK /* a running standby has refused the active state, which is lost */
 } ph_update_stage;
 
 /* Replaces an outdated replica or start on this node if that is safe now, and returns a stage.

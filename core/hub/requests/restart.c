@@ -336,6 +336,11 @@ static bool is_state_at_risk(const ph_hub *h, const ph_move *m) {
   return m && m->install_due && ph_due(h->env, PH_INSTALL_MS / 2) >= m->install_due;
 }
 
+/* A standby answers TAKEN before it installs the state, so no other node has that any more. */
+static bool has_lost_state(const ph_child *c) {
+  return c->extra && c->extra->refused_clock && c->extra->refused_clock == c->row->live->clock;
+}
+
 int ph_hub_advance_update(ph_hub *h, const char *id, size_t len, ph_bytes **reason) {
   ph_row *r = ph_hub_find(h, id, len);
   ph_child *c = r ? r->child : NULL;
@@ -350,6 +355,7 @@ int ph_hub_advance_update(ph_hub *h, const char *id, size_t len, ph_bytes **reas
   int stage = ph__is_outdated(c) ? PH_UPDATE_UNDER_WAY : stage_of(h, c);
   const ph_move *m = ph__move_of(c);
   if (c->extra) *reason = m && m->refusal ? m->refusal : c->extra->reason;
+  if (stage == PH_UPDATE_RUNS && has_lost_state(c)) return PH_UPDATE_RUNS_BLANK;
   return is_state_at_risk(h, m) ? PH_ESTARTFAILED : stage;
 }
 

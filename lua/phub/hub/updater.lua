@@ -23,7 +23,7 @@ local updater = {}
 ---@field was_down boolean  before the update
 
 ---@class phub.update.progress
----@field stage "unchanged"|"under_way"|"down"|"asleep"|"runs"|"failed"  see ph_update_stage
+---@field stage "unchanged"|"under_way"|"down"|"asleep"|"runs"|"runs_blank"|"failed"  see ph_update_stage
 ---@field reason? any  of the child's last failure
 
 local ANSWER_MS = 2000
@@ -100,8 +100,8 @@ function updater.step(job)
 end
 
 local REACHES = {
-  changed = { under_way = true, down = true, asleep = true, runs = true },
-  settled = { down = true, asleep = true, runs = true },
+  changed = { under_way = true, down = true, asleep = true, runs = true, runs_blank = true },
+  settled = { down = true, asleep = true, runs = true, runs_blank = true },
   running = { runs = true },
 }
 
@@ -126,6 +126,9 @@ local function advance(job)
     local stage = progress.stage
     if stage == "failed" then
       return false, progress.reason, core.error("start_failed", "the new instance keeps refusing the child's state")
+    end
+    if stage == "runs_blank" and job.goal == "running" then
+      return false, nil, core.error("start_failed", "a standby has refused the child's state, which is lost")
     end
     local must_wake = stage == "asleep" and job.goal == "running"
     if must_wake and core.child_await(job.hub, id, MOST_PAUSE_MS) then stage = "runs" end
