@@ -83,6 +83,18 @@ describe("an update", function()
     assert.equal(2, assert(on(cluster[1], "set_version", ACME, 2)).changed)
   end)
 
+  it("is undone on a drained node whose replica no other node takes", function()
+    local cluster <close> = feeds.cluster(function()
+      return { redundancy_strategy = phub.strategy.redundancy.replication { replication_model = "active_active" } }
+    end, { nodes = 2 })
+    on(cluster[1], "start_all", 1)
+    on(cluster[2], "begin", "set_version", "f1", "fails", { timeout = 3000 })
+    cluster:sleep(500)
+    cluster[1]:run(phub.drain, "feeds", { timeout = 100 })
+    local _, err = on(cluster[2], "await_outcome")
+    assert.same({ "timeout", true }, { err.code, err.restored })
+  end)
+
   it("moves the state to a node that has the new module", function()
     local cluster <close> = feeds.cluster()
     on(cluster[1], "start_all", 1)

@@ -313,7 +313,9 @@ static void hasten_replacement(ph_hub *h, ph_child *c) {
     ph__holds_only_state(ph__move_of(c)) ? ph__child_abandon_start(h, c) : replace(h, c);
     return;
   }
-  if (!ph__has_replicas(h, r) || check(h, r, NULL) || !ph__is_home(h, r)) return;
+  if (!ph__has_replicas(h, r) || check(h, r, NULL)) return;
+  bool is_stranded = !c->proc && !ph__copy_target(h, r); /* no move takes it from here */
+  if (!ph__is_home(h, r) && !is_stranded) return;
   bool may_stop = !ph__move_of(c) && do_all_replicas_run(h, r);
   if (c->state != PH_CH_RUNNING || may_stop) replace(h, c);
 }
