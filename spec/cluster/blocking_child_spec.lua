@@ -31,6 +31,10 @@ local START = [[
   start("bad", "bad")
   return (next((select(2, phub.child_lookup("h", "bad"))))) ]]
 local CALL = "local kind, err = phub.call('h', ...) return kind or err.waiting or err.code"
+-- An update leaves the mark, since its undoing would start the blocking spec on another node.
+local UPDATE = [[
+  local _, err = phub.update_children("h", "bad", function(child) child.spec.shutdown = 1234 end, { timeout = 500 })
+  return { err.code, err.waiting, err.restored } ]]
 local WHY = [[ return require "phub.inspect.why".text(require "phub.inspect.answers".why("bad")[1]) ]]
 local PROBLEM = [[
   for _, problem in ipairs(require "phub.inspect.answers".status(5000).problems) do
@@ -70,6 +74,7 @@ describe("a child that blocks its node", function()
     eventually(function() return other:logged "child bad has blocked" == 1 end, WAIT_MS)
     assert.matches("has blocked " .. blocked.name, other:eval(WHY), 1, true)
     assert.same({ "critical", "bad", true }, other:eval(PROBLEM))
+    assert.same({ "timeout", "blocked", true }, other:eval_within(WAIT_MS, UPDATE))
     assert.is_true(other:eval_within(WAIT_MS, "return phub.restart_child('h', 'bad', { timeout = 30000 })"))
     assert.equal("bad", other:eval(CALL, "bad", "kind"))
     eventually(function() return other:eval(PROBLEM) == nil end, WAIT_MS)

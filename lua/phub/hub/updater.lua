@@ -168,7 +168,10 @@ local function converge(job)
     local now = core.now()
     deadline = deadline + math.max(now - polled_at - ANSWER_MS - MOST_PAUSE_MS, 0)
     polled_at = now
-    if not err and now >= deadline then err = core.error("timeout", "the child has not changed and started in time") end
+    if not err and now >= deadline then
+      err = core.error("timeout", "the child has not changed and started in time")
+      err.waiting = select(4, core.child_lookup(job.hub, job.to.spec.id, WITH_METADATA))
+    end
     if err then
       err.reason = err.reason or last_reason
       return err
