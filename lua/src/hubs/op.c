@@ -376,9 +376,9 @@ static int check_existing(lua_State *L, call *c) {
 }
 
 static int refuse_option(lua_State *L, const call *c) {
-  static const char *const functions[] = {"start_child",   "start_children",       "stop_child",
-                                          "stop_children", "children_redist_init", "a message",
-                                          "restart_child", "update_children",      "restart_child"};
+  static const char *const functions[] = {
+      "start_child", "start_children", "stop_child",      "stop_children",  "children_redist_init",
+      "a message",   "restart_child",  "update_children", "update_children"};
   const lph_options *o = &c->options;
   lua_pushnil(L);
   lph_push_error(L, o->err, "%s of %s: %s: %s", ph_err_text(o->err), functions[c->form], o->key,
