@@ -130,5 +130,25 @@ describe("stored children that require labels", function()
       phub("restore", folder .. "/archive", "--storage", folder .. "/restored")
       check(folder .. "/restored")
     end)
+
+    it("are restored with the spec and metadata of an update, from an archive of " .. kind, function()
+      local archive, url, name = folders.new() .. "/archive", new_database()
+      serve(kind == "PostgreSQL" and new_database() or folders.new())
+      node:eval_within(MS, [[ require "spec.support.labelled".fill() ]])
+      phub("backup", "--archive", archive)
+      node:eval_within(MS, [[
+        assert(phub.update_children("h", { "asleep", "plain" }, function(child) child.metadata.tag = "acme" end))
+        assert(phub.update_children("h", "awake", function(child) child.spec.shutdown = 1234 end)) ]])
+      phub("backup", "--archive", archive)
+      node:kill()
+      node = c:add { env = { PHUB_LABELS = "group=eu,gpu=yes" } }
+      node:eval_within(MS, [[ assert(phub.start_link { hub_id = "h", storage = ... }) ]], url)
+      phub("restore", archive)
+      assert.equal("5", server:sql("select version from phub.format", name))
+      check(url)
+      assert.same({ "asleep", "plain", 1234 }, node:eval_within(MS, [[
+        local tagged = assert(phub.children("h", { tag = "acme" }))
+        return { tagged[1].id, tagged[2].id, phub.child_lookup("h", "awake").shutdown } ]]))
+    end)
   end
 end)

@@ -48,3 +48,8 @@ describe("an update", function()
     assert.same({ "asleep", "asleep" }, { page[1].waiting, page[2].waiting })
   end)
 end)
+
+it("an actor type has no `requires`", function()
+  assert.error_matches(function() require "phub.actor"("pinned", { requires = { group = "eu" } }) end,
+    'unknown option "requires"', 1, true)
+end)
