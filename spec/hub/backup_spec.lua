@@ -174,12 +174,14 @@ describe("the backup of a hub without actors", function()
   it("replaces only a regular file that is no part of a storage", function()
     local storage, dir = folders.new(), file:match "^(.*)/"
     local node = run(("%q"):format(storage), "")
-    folders.write(file, "the last backup")
+    folders.write(file, "phub backup\nthe last one")
+    folders.write(dir .. "/app.lua", "return 1")
     assert(os.execute(("mkfifo '%s/fifo'"):format(dir)))
     assert(uv.fs_symlink("backup", dir .. "/link"))
     assert(uv.fs_symlink("missing", dir .. "/dangling"))
     assert(uv.fs_symlink(".", dir .. "/folder"))
     for path, pattern in pairs {
+      [dir .. "/app.lua"] = "no backup, and would be lost",
       [dir .. "/fifo"] = "regular file expected",
       [dir .. "/dangling"] = "regular file expected",
       [dir .. "/link"] = "symbolic link",
@@ -191,7 +193,7 @@ describe("the backup of a hub without actors", function()
       assert.same({ 2, inode }, { code, uv.fs_lstat(path).ino }, text)
       assert.matches(pattern, text)
     end
-    assert.equal("the last backup", folders.read(file))
+    assert.equal("phub backup\nthe last one", folders.read(file))
     succeed(node, "backup", dir .. "/folder/backup")
     assert.matches("^phub backup\n", folders.read(file))
   end)

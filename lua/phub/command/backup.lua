@@ -1,4 +1,5 @@
 -- `phub backup`: writes the hubs, as they are at one instant, to a file.
+local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.backup.client.session"
 local check_file_name = require "phub.command.base.check_file_name"
 local command = require "phub.command"
@@ -47,6 +48,14 @@ local function report(result, prints_json)
   end
 end
 
+---@param path string  of a regular file, or of none
+---@return string?
+local function check_contents(path)
+  local file <close> = io.open(path, "rb")
+  local is_foreign = file and file:read(1) and not backup_file.is_backup(path)
+  return is_foreign and "this file is no backup, and would be lost; choose another name, or delete it" or nil
+end
+
 ---@param given table
 ---@param link phub.command.link
 ---@return integer?
@@ -54,7 +63,7 @@ local function run(given, link)
   local path, seconds = given[1], tonumber(given.timeout or DEFAULT_TIMEOUT)
   if not seconds or seconds < 0 then return command.misused "--timeout: a number of seconds expected" end
   if given.archive then return require "phub.command.archive.archiver"(given, link, seconds * 1000) end
-  local objection = check_file_name(path)
+  local objection = check_file_name(path) or check_contents(path)
   if objection then return command.misused(("%s: %s"):format(path, objection)) end
   local options = { hub = given.hub, takes_all = not given.hub, timeout_ms = seconds * 1000, is_kept = true }
   local result, err = take.file(link, path, options)

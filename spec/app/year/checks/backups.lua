@@ -10,7 +10,7 @@ local backups = {}
 ---@field logs table<integer, string[]>  what it must have
 ---@field is_doubtful boolean  it was taken beyond the promise
 
-local OLDER = "an older backup"
+local OLDER = "phub backup\nan older one"
 
 local function check_contents(event, backup)
   local contents = assert(backup_file.read(backup.path)).entries
