@@ -80,7 +80,7 @@ function bulk.stream(activity, count, take, concurrency, fn)
       taken = taken + 1
       if fn(take(taken)) then is_stopped = true end
       done = done + 1
-      if activity then report("%s: %d of %d", activity, done, count) end
+      if activity and not is_stopped then report("%s: %d of %d", activity, done, count) end
     end
   end
   local workers = {}

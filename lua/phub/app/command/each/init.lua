@@ -59,7 +59,9 @@ local function check(given)
   if given.erase and not given.delete then return "--erase needs --delete" end
   local objection = given.file and check_file_name(given.file)
   if objection then return ("--file %s: %s"):format(given.file, objection) end
-  if given.file and core.real_path(given.file) then return given.file .. " exists: continue it with --resume" end
+  if given.file and core.real_path(given.file) then
+    return given.file .. " exists: continue it with --resume, or give a list of ids in place of the type"
+  end
   return read_selection(given)
 end
 
