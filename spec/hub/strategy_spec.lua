@@ -386,10 +386,11 @@ describe("phub.strategy", function()
       end)
     ]]
     assert.same({ code = 0 }, p:wait(), p.errors)
-    assert.equal("300\tinvalid_placement\tnowhere.belongs_to gives it 0 nodes instead of 1\n"
+    assert.equal("300\tinvalid_placement\tnowhere.belongs_to gives it 0 nodes instead of 1 "
+      .. "(to keep a child on certain nodes, give its spec `requires`)\n"
       .. "nowhere.belongs_to has failed: an odd id\n", p.out)
     local children, lines = 0, select(2, p.errors:gsub("\n", ""))
-    for more in p.errors:gmatch "gives child c%d+ 0 nodes instead of 1, and (%d+) more no valid place: c%d+, " do
+    for more in p.errors:gmatch "gives child c%d+ 0 nodes instead of 1 %b(), and (%d+) more no valid place: c%d+, " do
       children = children + 1 + more
     end
     assert.equal(300, children, p.errors)

@@ -88,6 +88,32 @@ local function lookups(n)
   often("metrics, a call", 1, phub.metrics)
 end
 
+local function selectors(n)
+  local hub, metadata = assert(phub.start_link { hub_id = "h" }), {}
+  for i = 1, n do metadata[counter.id(i)] = { tag = i <= 10 and "few" or "many", seats = 0 } end
+  await(hub:start_children(list_of(n, counter.spec), { awaitable = true, timeout = 60000, child_metadata = metadata }))
+  local MANY = { tag = "many" }
+  once("the first page", n, function() assert(hub:children(nil, { limit = 100 })) end)
+  often("a page of 100, a call", 1, function() assert(#hub:children(nil, { limit = 100 }) == 100) end)
+  often("children", n, function() assert(#hub:children() == n) end)
+  often("children by a tag with 10 matches", n, function() assert(#hub:children { tag = "few" } == 10) end)
+  often("children by metadata without a match", n, function() assert(hub:children { metadata = { seats = 9 } }) end)
+  often("a start, and then a page of 100, a call", 1, function()
+    await(hub:start_child(counter.spec(n + 1), AWAIT))
+    assert(hub:children(nil, { limit = 100 }))
+    await(hub:stop_child(counter.id(n + 1), AWAIT))
+  end)
+  once("update_children without a change", n, function() assert(hub:update_children(MANY, nothing)) end)
+  once("update_children of metadata", n, function()
+    assert(hub:update_children(MANY, function(child) child.metadata.seats = 1 end))
+  end)
+  once("update_children of specs", n, function()
+    assert(hub:update_children(MANY, function(child) child.spec.shutdown = 1234 end))
+  end)
+  once("restart_children", n, function() assert(hub:restart_children(MANY)) end)
+  once("stop_children", n, function() await(hub:stop_children(MANY, AWAIT)) end)
+end
+
 local function distribution(n)
   local distributor = require "phub.distributor"
   local hub, me = assert(phub.start_link { hub_id = "h" }), phub.node.self()
@@ -189,6 +215,7 @@ end
 return {
   { name = "starts", counts = "children", size = 1000, run = starts },
   { name = "lookups", counts = "children", size = 1000, run = lookups },
+  { name = "selectors", counts = "children", size = 1000, run = selectors },
   { name = "distributor", counts = "children", size = 1000, run = distribution },
   { name = "hubs", counts = "hubs", size = 20, run = many_hubs },
   { name = "hooks", counts = "children", size = 1000, run = hooks },
