@@ -80,8 +80,9 @@ end
 ---@param hub_id string
 ---@param id string
 ---@param deadline number
+---@param ms number
 ---@return phub.error?
-local function pause(hub_id, id, deadline)
+local function pause(hub_id, id, deadline, ms)
   local err = existence.await(hub_id, id, deadline)
   if err then return err end
   if core.now() >= deadline then
@@ -91,7 +92,7 @@ local function pause(hub_id, id, deadline)
   local _, state = core.child_holder(hub_id, id, 1)
   if state == "asleep" or state == "state" then err = select(2, core.child_await(hub_id, id, POLL_MS)) end
   if err and err.code == "ruined" then return err end
-  core.sleep(POLL_MS)
+  core.sleep(ms)
 end
 
 --- True if that node has begun the restart; false if it has to be asked again, or another node has the child now.
@@ -217,11 +218,13 @@ local function restart_all(hub_id, id, spec, deadline)
     local begun, err = ask_to_restart(node, hub_id, id, spec, deadline)
     if err and leavers[node] then err = nil end
     if begun and lacks_replicas then
-      err = pause(hub_id, id, deadline) -- a new spec reaches the other nodes first
+      err = pause(hub_id, id, deadline, POLL_MS) -- a new spec reaches the other nodes first
       unblock(hub_id, id, deadline)
     end
+    local ms = begun and 0 or POLL_MS -- Most restarts are over at once, and restart_children makes many in turn.
     repeat
-      err = err or pause(hub_id, id, deadline)
+      err = err or pause(hub_id, id, deadline, ms)
+      ms = math.min(2 * ms + 1, POLL_MS)
       if err then return nil, err end
       local _, running = holders(hub_id, id)
     until not begun or is_replaced(running, node, before, enough) or runs_without(hub_id, id, node)
