@@ -209,6 +209,24 @@ describe("children", function()
     end
   end)
 
+  it("answers on a node that has been left alone, but not on one that has met nobody of its join", function()
+    local cluster <close> = testing.cluster { nodes = 3, setup = function()
+      define_worker()
+      assert(phub.start_link { hub_id = "h" })
+    end }
+    cluster[1]:run(start, { "a" })
+    cluster[3]:stop()
+    cluster[2]:stop()
+    cluster[2]:start()
+    cluster:sleep(3000)
+    cluster[1]:stop()
+    assert.same({ "a" }, cluster[2]:run(list))
+    cluster[2]:stop()
+    cluster[2]:start()
+    cluster:sleep(20000)
+    assert.equal("timeout", cluster[2]:run(list))
+  end)
+
   it("fails for a node that holds rows of the database and is not reached", function()
     local cluster <close> = new_cluster "database"
     cluster[1]:run(start, numbered("x", 9))
@@ -460,10 +478,13 @@ describe("the command with a selector", function()
 
   it("restarts until a child fails, and shows its progress", function()
     assert.equal("restarted 3 children\n", expect(0, "restart", "--tag", "acme", "--max-down", "2"))
+    cluster[1]:run(start, numbered("x", 100))
+    assert.matches("restarted: %d+ of 100.*restarted 100 children", expect(0, "restart", "--prefix", "x"))
     for number = 1, 3 do cluster[number]:run(function() require "worker".broken.a2 = true end) end
     local before = cluster[1]:run(phub.get_pid, "h", "g1")
     local text = expect(1, "restart", "--prefix", "")
-    assert.matches("a2: .*on purpose.*restarted: 2 of 4.*restarted 1 of 4 children", text)
+    assert.matches("a2: .*on purpose.*restarted 1 of 104 children", text)
+    assert.not_matches("restarted: 2", text)
     assert.equal(tostring(before), tostring(cluster[1]:run(phub.get_pid, "h", "g1")))
   end)
 
