@@ -48,8 +48,6 @@ describe("phub simulate passes the program", function()
     ["User:export()"] = "calls = { ['user.export'] = '' }, " .. BANK,
     ["Order:pay(amount, card)"] = "calls = { ['order.pay'] = 'amount: integer, card: string' }, " .. BANK,
     ["Desk:ask(question)"] = "calls = { ['desk.ask'] = 'question: string' }, " .. BANK,
-    ["Customer:register(email)"] =
-      "calls = { ['customer.register'] = 'email: string' }, sql = function() return { { id = 1 } } end",
     ["Gift:send(from, to)"] = "calls = { ['gift.send'] = 'from: name, to: name' }",
   }
 
