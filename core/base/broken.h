@@ -168,6 +168,8 @@
   X(FORGET, "the deaths of members are not passed on", "a child waits for forgotten nodes") \
   X(AGREE, "a proposer ignores the roster that a voter has accepted", \
     "two majorities commit writes") \
+  X(DEAD_VOTERS, "a round for the next roster ignores the deaths of its voters", \
+    "a loss is not reported") \
   X(PURGE, "a node with an older roster keeps its table", "a stopped child comes back") \
   X(FOUND, "founding does not wait for the join list", "an empty node answers from a fresh state") \
   X(LAST_VOTER, "a roster keeps a member that leaves the last one alone", \

@@ -179,6 +179,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_SPEC] = TEST(STARTS, a_changed_static_spec_keeps_an_imported_state),
     [PH_BREAK_START_STAYS] = TEST(STARTS, a_start_that_times_out_is_not_withdrawn),
     [PH_BREAK_AGREE] = TEST(ROSTER, a_later_proposer_completes_the_accepted_roster),
+    [PH_BREAK_DEAD_VOTERS] = TEST(ROSTER, a_loss_is_reported_when_a_majority_dies_during_a_round),
     [PH_BREAK_FREEZE] = TEST(ROSTER, a_voter_takes_no_claim_after_its_promise),
     [PH_BREAK_TABLE] = TEST(ROSTER, a_new_roster_has_the_claims_that_its_proposer_missed),
     [PH_BREAK_SAME_ROSTER] = TEST(ROSTER, a_node_with_an_older_roster_does_not_vote),

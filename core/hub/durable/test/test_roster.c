@@ -1,7 +1,7 @@
 /* Changes of the roster: no acknowledged write and no deletion is lost in one. */
 #include "scenario.h"
 
-enum { BRIEFLY_MS = 300, PURGE_MS = 20000 };
+enum { BRIEFLY_MS = 300, REPAIR_MS = 1000, PURGE_MS = 20000 };
 
 static ph_durable *durable_at(hs *w, int node) {
   return &w->n[node].hub->durable;
@@ -68,6 +68,54 @@ static void a_new_roster_has_the_claims_that_its_proposer_missed(void **) {
   assert_int_equal(sc_get(s, 0, 1, SC_SILENCE_MS), SC_NO_ANSWER);
   sc_heal(s);
   assert_int_equal(sc_get(s, 0, 1, SC_PATIENCE_MS), 1);
+  sc_free(s);
+}
+
+static bool is_in_step(hs *w, void *step) {
+  return durable_at(w, 0)->round.step == *(ph_paxos_step *)step;
+}
+
+/* The round that removes node 3 begins with three living voters of four. Node 1, the replica, dies
+ * before it has answered. All claims are frozen until another round has replaced that one. */
+static void a_state_is_copied_again_when_half_of_the_voters_die_during_a_round(void **) {
+  for (ph_paxos_step step = PH_PAXOS_PREPARES; step <= PH_PAXOS_ACCEPTS; step++) {
+    sc *s = sc_new(4, SC_TWO_OF_THREE, SC_MEMORY);
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 2);
+    sc_crash(s, "3");
+    assert_true(sc_until(s, is_in_step, &step, SC_PATIENCE_MS));
+    sc_crash(s, "1");
+    sc_restart(s, "13");
+    hs_ms(s->w, REPAIR_MS);
+    sc_crash(s, "0");
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 2);
+    assert_int_equal(s->replicas_lost + s->majority_lost, 0);
+    sc_free(s);
+  }
+}
+
+static bool prepares_unanimously(hs *w, void *) {
+  const ph_roster_round *round = &durable_at(w, 0)->round;
+  return round->step == PH_PAXOS_PREPARES && round->unanimous;
+}
+
+/* Node 0 has missed a claim. Its round begins when half of the voters are dead, and relies on the
+ * table of node 1, which dies before it has answered. */
+static void a_loss_is_reported_when_a_majority_dies_during_a_round(void **) {
+  sc *s = sc_new(4, SC_THREE_OF_FIVE, SC_MEMORY);
+  sc_found(s);
+  sc_blackhole(s, "0|123");
+  assert_non_null(sc_put(s, 2, 3, 1, BRIEFLY_MS));
+  sc_crash(s, "23");
+  sc_partition(s, "0|123");
+  sc_heal(s);
+  sc_restart(s, "23");
+  assert_true(sc_until(s, prepares_unanimously, NULL, SC_PATIENCE_MS));
+  sc_crash(s, "1");
+  sc_restart(s, "1");
+  sc_ms(s, SC_SILENCE_MS);
+  assert_int_equal(sc_get(s, 0, 1, SC_PATIENCE_MS), 0);
+  assert_true(s->majority_lost > 0);
   sc_free(s);
 }
 
@@ -252,6 +300,8 @@ int main(void) {
       cmocka_unit_test(a_later_proposer_completes_the_accepted_roster),
       cmocka_unit_test(a_voter_takes_no_claim_after_its_promise),
       cmocka_unit_test(a_new_roster_has_the_claims_that_its_proposer_missed),
+      cmocka_unit_test(a_state_is_copied_again_when_half_of_the_voters_die_during_a_round),
+      cmocka_unit_test(a_loss_is_reported_when_a_majority_dies_during_a_round),
       cmocka_unit_test(a_node_with_an_older_roster_does_not_vote),
       cmocka_unit_test(a_stopped_child_stays_deleted_after_its_tombstone_is_purged),
       cmocka_unit_test(a_leaving_node_waits_until_its_replicas_have_moved),
