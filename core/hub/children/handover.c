@@ -207,7 +207,11 @@ void ph__move_rests(ph_move *m) {
   if (m->install_due) most = REST_MS;       /* the child is down, and its restart backs off */
   if (left && left < most) most = left + 1; /* the last try must not miss the deadline */
   ph__move_enters(m, ph__is_local(m) ? m->failed_kind : m->kind, PH_AWAITS_RETRY);
-  ph__move_timer(m, ph_backoff(REST_MS, m->tries, most));
+  /* Two active replicas can hand over to each other, and each refuses while it does so itself. With
+   * equal delays they would collide on every try. */
+  bool can_collide = ph__is_merge(m) && ph__has_replicas(m->hub, m->child->row);
+  uint64_t jitter = can_collide ? ph_random64(m->hub->env) % REST_MS : 0;
+  ph__move_timer(m, ph_backoff(REST_MS + jitter, m->tries, most));
 }
 
 void ph__move_log(const ph_child *c, int level, const char *what, const char *why) {
