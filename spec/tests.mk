@@ -16,7 +16,7 @@
 #   make moves [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [SKIP=a,b] [TRACE=1]   graceful moves, as children see them
 #   make pairs [SEED=s] [SAMPLE=n]   pairs of events in the life of a child that moves
 #   make fuzz SECONDS=n     libFuzzer on what comes from peers (fuzz-smoke, fuzz-corpus)
-#   make shapes mixed       compatibility with the previous release
+#   make shapes mixed previous-manual   compatibility with the previous release
 #   make bench [N=1000] [AGAINST=revision]   measurements; doc/dev/bench.md
 #   make instructions       instruction counts against a stored baseline, which instructions-baseline writes
 #   make instructions-http  the same for a real node: the median of five runs
@@ -287,7 +287,7 @@ RELEASED := $(shell sed -n 's/.define PH_RELEASED "\(.*\)"/\1/p' core/wire/proto
 # at a time, each with its own folder of node names.
 UPGRADE_SCRIPTS := $(wildcard spec/upgrade/*.lua spec/app/upgrade/*.lua)
 UPGRADES := $(sort $(basename $(notdir $(UPGRADE_SCRIPTS))))
-.PHONY: mixed previous $(UPGRADES:%=run-upgrade/%)
+.PHONY: mixed previous previous-manual $(UPGRADES:%=run-upgrade/%)
 previous: build/released/$(RELEASED)/build/release/phub/core.so
 mixed: all previous
 	$(foreach name,$(filter-out $(UPGRADES),$(ONLY)),$(error ONLY has '$(name)', but the scripts are: $(UPGRADES)))
@@ -296,6 +296,9 @@ mixed: all previous
 $(UPGRADES:%=run-upgrade/%): run-upgrade/%:
 	@export XDG_RUNTIME_DIR="$$(mktemp -d)"; trap 'rm -rf "$$XDG_RUNTIME_DIR"' EXIT; \
 	  $(IN_TREE) $(LUA) $(filter %/$*.lua,$(UPGRADE_SCRIPTS)) build/released/$(RELEASED) </dev/null
+# The manual and the examples of that release, on this tree. FILES: only these of its specs.
+previous-manual: all previous
+	+@$(IN_TREE) $(LUA) .ci/previous_manual.lua build/released/$(RELEASED) $(FILES) </dev/null
 build/released/%/build/release/phub/core.so:
 	@mkdir -p build/released/$*
 	@git archive $* | tar -x -C build/released/$*
