@@ -22,6 +22,7 @@ function server.init(args)
 end
 
 function server.handle_call(state, request)
+  if request.traps then process.trap_exit(true) end
   if request.stays ~= nil then process.stay(request.stays) end
   if request.withholds ~= nil then state.withholds = request.withholds end
   if request.ms then process.sleep(request.ms) end

@@ -105,7 +105,10 @@ static void replace(ph_hub *h, ph_child *c) {
   if (defers_restart(h, c)) return;
   ph__last_callback_release(c);
   ph__saved_respec(c);
+  ph_proc *old = c->state == PH_CH_RUNNING ? c->proc : NULL;
   ph__restart_here(h, c, PH_MANNER_PLAIN);
+  /* One that traps exits would first read its backlog, where it may ask to stay. */
+  if (old) ph_postpone_by_id(old);
 }
 
 /* A requester restarts the replicas in its view one by one. Two single instances merge first.
