@@ -47,7 +47,8 @@ local function flap(event, given)
   local timeout = event.settings.heartbeat_timeout
   local has_dropped_out = given.flaps >= 3 and given.down_ms > 1.5 * timeout and given.up_ms > 6000
   local is_frequent = given.down_ms + given.up_ms < 50000
-  if was_undisturbed and has_dropped_out and is_frequent and event.settings.nodes >= 3 then
+  local is_only_fault = was_undisturbed and faults.changed_at <= began -- another one may have stopped the node
+  if is_only_fault and has_dropped_out and is_frequent and event.settings.nodes >= 3 then
     local reason = event:request(given.node, keeps_losing)
     event:check(reason or faults.changed_at > began, "a node that keeps dropping out takes children")
   end
