@@ -221,6 +221,16 @@ describe("children that require labels", function()
     end)
   end
 
+  it("fail with not_alive if their hub stops while the database is converted for them", function()
+    local cluster <close> = open({ EU }, { storage = "postgresql:///test" })
+    local reason = cluster[1]:run(function()
+      local future = assert(phub.start_child("h", spec_of("a", EU), { awaitable = true }))
+      assert(phub.stop "h")
+      return future:await().errors[1].reason
+    end)
+    assert.equal("not_alive", reason)
+  end)
+
   it("need every label, and an empty table requires none", function()
     local cluster <close> = open { EU, US, GPU }
     cluster[1]:run(start_group, GPU)
