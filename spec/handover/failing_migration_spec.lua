@@ -51,6 +51,13 @@ local function setup(steps, quorum)
     send = function(hub, children)
       for _, spec in ipairs(specs(children)) do assert(hub:send(spec, "ignored")) end
     end,
+    try_send = function(hub, children)
+      for _, spec in ipairs(specs(children)) do note(hub:send(spec, "ignored")) end
+    end,
+    await_successor = function(hub)
+      while hub:is_alive() or not phub.is_alive "h" do process.sleep(100) end
+      process.sleep(3000)
+    end,
     restart = function(hub, children)
       for _, id in ipairs(ids(children)) do note(hub:restart_child(id)) end
     end,
@@ -77,11 +84,11 @@ local function setup(steps, quorum)
     tally.offered = tally.offered + #children
     for name in steps:gmatch "%S+" do step[name](hub, children, node) end
   end
-  assert(phub.start_link {
-    hub_id = "h",
-    migration_strategy = mover,
-    partition_tolerance_strategy = quorum and phub.strategy.partition_tolerance.static_quorum { quorum_size = quorum },
-  })
+  local tolerance = quorum and phub.strategy.partition_tolerance.static_quorum { quorum_size = quorum }
+  function tally.start_hub()
+    assert(phub.start_link { hub_id = "h", migration_strategy = mover, partition_tolerance_strategy = tolerance })
+  end
+  tally.start_hub()
 end
 
 local function start_all()
@@ -106,7 +113,8 @@ local function read(field) return package.loaded.tally[field] end
 
 local function new_cluster(steps, nodes, quorum)
   local cluster = testing.cluster {
-    nodes = nodes or 1, seed = SEED, node = { heartbeat_timeout = 2000 }, setup = function() setup(steps, quorum) end,
+    nodes = nodes or 1, seed = SEED, node = { heartbeat_timeout = 2000 }, timeout = 120000,
+    setup = function() setup(steps, quorum) end,
   }
   cluster[1]:run(start_all)
   return cluster
@@ -154,6 +162,21 @@ describe("a migration strategy", function()
     cluster:sleep(60000)
     assert.equal(CHILDREN, cluster[4]:run(count, "global"))
   end)
+
+  for _, steps in ipairs { "terminate await_successor try_send", "await_successor terminate try_send" } do
+    it(("leaves the next hub of the same id alone, in the steps '%s'"):format(steps), function()
+      local cluster <close> = new_cluster(steps)
+      cluster:add()
+      cluster:sleep(1000)
+      cluster[1]:run(function()
+        assert(phub.stop "h")
+        package.loaded.tally.start_hub()
+      end)
+      cluster:sleep(10000)
+      assert.matches("^not_alive", cluster[1]:run(read, "results")[1])
+      assert.equal(CHILDREN, cluster[2]:run(count, "global"))
+    end)
+  end
 
   it("is called at growing intervals if it only causes its next call, and holds up no stop", function()
     local cluster <close> = new_cluster "ask_again"

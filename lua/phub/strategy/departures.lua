@@ -114,7 +114,7 @@ end
 -- Every other child that the method has ended or has tried to start moves when the method ends.
 
 ---@class phub.migration_under_way
----@field hub string
+---@field hub phub.hub  not its id, because the method may outlive it, and must leave its successor alone
 ---@field handover boolean
 ---@field given table<string, boolean>  by id: the strategy has got these children
 ---@field begins table<string, boolean>  ... and is to have them started elsewhere,
@@ -132,7 +132,7 @@ function departures.current(hub)
   local migration = under_way[core.self()]
   if not migration then return nil end
   local id = type(hub) == "string" and hub or hub.hub_id
-  return migration.hub == id and migration or nil
+  return migration.hub.hub_id == id and migration or nil
 end
 
 --- True if this process runs handle_migration, and the child cannot get to `node` before that method has returned.
@@ -193,7 +193,7 @@ function departures.note_start(hub, children)
   for _, migration in pairs(under_way) do
     for _, child in next, children do
       local id = id_of(child)
-      if migration.hub == hub_id and migration.given[id] then begin(migration, id) end
+      if migration.hub.hub_id == hub_id and migration.given[id] then begin(migration, id) end
       if migration == mine and not id then migration.has_unreadable_start = true end
     end
   end
@@ -205,7 +205,7 @@ end
 function departures.note_need(hub, id)
   local hub_id = type(hub) == "string" and hub or hub.hub_id
   for _, migration in pairs(under_way) do
-    if migration.hub == hub_id and migration.parted[id] then begin(migration, id) end
+    if migration.hub.hub_id == hub_id and migration.parted[id] then begin(migration, id) end
   end
 end
 
@@ -231,7 +231,7 @@ end
 function departures.release(hub, ids)
   local hub_id = type(hub) == "string" and hub or hub.hub_id
   for _, migration in pairs(under_way) do
-    if migration.hub == hub_id then
+    if migration.hub.hub_id == hub_id then
       for _, id in ipairs(ids) do migration.given[id] = nil end
     end
   end
@@ -328,7 +328,7 @@ function departures.new(strategy, synchronization)
     batches[node] = nil
     for _, id in ipairs(ids) do target[id] = target[id] ~= node and target[id] end
     local handover = own.has_handover(strategy)
-    local migration = { hub = hub.hub_id, handover = handover, given = {}, begins = {}, parted = {} }
+    local migration = { hub = hub, handover = handover, given = {}, begins = {}, parted = {} }
     for _, id in ipairs(ids) do migration.given[id] = true end
     local reserved = ids -- no other call gets these
     function migration.give_back()
