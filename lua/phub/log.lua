@@ -13,7 +13,7 @@ local next = core.unordered_next
 
 local LINE_BYTES = 1000 -- of the message and the fields together: less than PH_LOG_TEXT
 local FIELDS_BYTES, VALUE_BYTES = 700, 200
-local MAX_MEMBERS = VALUE_BYTES // #'"a":1' -- of an object in a field: no more can fit
+local MAX_MEMBERS = math.floor(VALUE_BYTES / #'"a":1') -- of an object in a field: no more can fit
 local OMITTED = '"...":true'
 
 ---@param value any
