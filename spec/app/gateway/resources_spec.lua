@@ -177,7 +177,8 @@ describe("--max-memory", function()
 
   it("is a critical problem that allows a stop, if no child is to blame", function()
     local node = serve([[
-      ballast = { ("x"):rep(7 << 20), ("y"):rep(7 << 20), ("z"):rep(7 << 20) }
+      ballast = {}
+      for i = 1, 336 do ballast[i] = ("x"):rep(64 << 10) end -- one large block would be refused
       phub.gateway.route("GET /", function() return {} end)
     ]], "--max-memory", "16M")
     eventually(function() return node:metrics():find 'memory_exceeded",severity="critical"} 1' end, gateway.MS)
