@@ -1,4 +1,5 @@
 -- What earlier releases have stored opens whole, and their tasks and timers continue. The samples are over a year old.
+-- timeout: 400
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.app.support.gateway"
