@@ -227,11 +227,12 @@ describe("phub.os_process", function()
       end,
     }
     assert(hub:start_child({ id = "to", start = { "spec.slow", "start", {} } }, { awaitable = true })):await()
-    start { id = "a", cmd = { "sh", "-c", "yes " .. id }, output = { hub = "programs", child = "to" } }
+    local line = id .. ("x"):rep(100) -- the stop delivers what the pipe holds, which is fewer lines if they are long
+    start { id = "a", cmd = { "sh", "-c", "yes " .. line }, output = { hub = "programs", child = "to" } }
     local function waiting() return process.info(hub:get_pid "to").mailbox end
     inside.soon(function() return waiting() >= 1000 end)
     process.sleep(100) -- time for many more, if it does not wait
-    assert.is_true(waiting() < 50000)
+    assert.is_true(waiting() < 6000)
     stop "a"
     assert.equal(0, running(id))
     held = false
