@@ -401,7 +401,7 @@ describe("children that require labels", function()
 
     it("can be read and stopped while they wait: " .. storage, function()
       local cluster <close> = open({ EU, US, US }, settings())
-      cluster[2]:run(start_group, EU, { durable = true, exactly_once = storage == "PostgreSQL" })
+      cluster[2]:run(start_group, EU, { durable = true })
       cluster[1]:stop()
       assert.equal("", (used_nodes(cluster, cluster[2])))
       assert.matches('"n": ?1', (select(2, command(cluster[2], { "state", "get", "c2" }))))
