@@ -140,8 +140,9 @@ void sim_num_free(sim *s, sim_num *x) {
 /* doc/guarantees.md: once the loss of a majority has been reported, a stopped child may come back,
  * because its tombstone is gone. It needs a new start if some node remembers the end of the old
  * one. Without that report the new start stays unknown here, and fails the history.
- * During a fault, a start whose function has failed on one node may have run and saved on another
- * before its requester withdraws it. That state is kept too (doc/hubs/hub_guarantees.md). */
+ * During a fault, a start whose function has failed on one node, or whose outcome is open, may have
+ * run and saved before its requester withdraws it. That state is kept too
+ * (doc/hubs/hub_guarantees.md, "Starts and stops"). */
 void sim_revived(sim *s, const hs_node *n, int id) {
   if (id >= SIM_IDS) return;
   const ph_reg *reg = row_of(n->hub, id)->reg;
@@ -433,9 +434,13 @@ static void check_error(sim *s, const sim_act *a, int id, int err, const sim_num
     sim_fail(s, "node %d: c%d: %s, but %s", a->node, id, err ? ph_err_code(err) : "failed", why);
 }
 
-/* These errors leave the outcome of a durable start open: its child may have answered others. */
+/* After these errors a child that saves may have run, and may have answered others. */
+static bool leaves_outcome_open(int err) {
+  return err == PH_ENODETIMEOUT || err == PH_EPARTITIONED || err == PH_ENOTALIVE;
+}
+
 static bool may_have_started(const sim *s, int err) {
-  return s->w->durable && (err == PH_ENODETIMEOUT || err == PH_EPARTITIONED || err == PH_ENOTALIVE);
+  return s->w->durable && leaves_outcome_open(err);
 }
 
 static void start_answered(sim *s, sim_act *a, int i) {
@@ -457,7 +462,7 @@ static void start_answered(sim *s, sim_act *a, int i) {
   }
   x->fate = may_have_started(s, o->err[i]) ? SIM_UNKNOWN : SIM_ERROR;
   bool is_undisturbed = a->calm && a->faults == s->fault_count;
-  x->has_failed_in_fault = o->err[i] == 0 && !is_undisturbed;
+  x->has_failed_in_fault = (o->err[i] == 0 || leaves_outcome_open(o->err[i])) && !is_undisturbed;
   if (o->err[i] != PH_EALREADY) sim_shaken(s, x->id);
   check_error(s, a, x->id, o->err[i], x);
   if (x->fate == SIM_ERROR && o->op->rows[i].is_repeated) check_holders(s, a, x, true);

@@ -92,7 +92,7 @@ typedef struct sim_num { /* one start of one id */
   const struct sim_act *ender; /* the only stop that may, asked for after done_at; NULL: another */
   bool has_ended;              /* one of its instances has ended with it */
   bool has_finished;           /* one of its instances has ended by itself during a move */
-  bool has_failed_in_fault;    /* its start function's failure was the answer, during a fault */
+  bool has_failed_in_fault;    /* its function failed, or its outcome was open, in a fault */
   bool must_end;               /* has ended it: it never lives again */
   bool lost;                   /* all that knew what became of it crashed: either is right */
   /* Starts of the id that had ended in the requester's view when it asked for this one. */
