@@ -83,6 +83,25 @@ describe("a node with max_memory", function()
     assert.matches("^true\t1\t", (output_of(CHURN:format "200, 400, 600, 800, 1000", { args = { "incremental" } })))
   end)
 
+  for _, times in ipairs { 1.08, 1.25 } do
+    it(("has a problem only if gaps between its data keep it an eighth above: %s times"):format(times), function()
+      assert.equal(tostring(times > 1.125) .. "\n", (output_of(([[
+        local limit_memory = require "phub.core".limit_memory
+        limit_memory(false)
+        ballast = {}
+        while phub.metrics().memory_bytes < %s * LIMIT do
+          for _ = 1, 100 do ballast[#ballast + 1] = KILOBYTE .. #ballast end
+          collectgarbage()
+        end
+        for i = 1, #ballast, 2 do ballast[i] = false end
+        limit_memory(LIMIT, function() end)
+        local weak = setmetatable({ {} }, { __mode = "v" })
+        repeat play(function() end) until not weak[1]
+        print(has_problem())
+      ]]):format(times))))
+    end)
+  end
+
   it("needs no full collection for short-lived garbage while it is almost full", function()
     assert.equal("true\tfalse\n", (output_of [[
       collectgarbage "generational"

@@ -15,7 +15,7 @@
 #include "process/reclaim.h"
 
 enum { MIB = 1 << 20, SAMPLE_MS = 1000 };
-enum { READINGS = 64, CRASH_MARGIN = 32, LARGE_BLOCK = 16 }; /* parts of the limit */
+enum { READINGS = 64, CRASH_MARGIN = 32, LARGE_BLOCK = 16, SLACK = 8 }; /* parts of the limit */
 enum { REQUESTS = 3 };     /* after so many, the check no longer waits for the process to yield */
 enum { ENDING_MS = 1000 }; /* for which a child that has crashed may keep its data */
 enum { RECHECK_MS = 10000, RECHECK_PER_CHECK = 100 }; /* their sum */
@@ -55,6 +55,19 @@ static size_t resident(const lph_ctx *ctx) {
 
 /* ---- The check ---- */
 
+static size_t with_slack(const lph_memory_limit *limit) {
+  return limit->bytes + limit->bytes / SLACK;
+}
+
+/* Garbage leaves gaps between live blocks. They stay resident, but Lua uses them again. So a node
+ * that has reached the limit by garbage alone may stay a little above it. */
+static bool is_within(const lph_memory_limit *limit) {
+  size_t bytes = resident(limit->ctx);
+  if (bytes <= limit->bytes) return true;
+  if (limit->ctx->simulated || bytes > with_slack(limit)) return false;
+  return bytes <= limit->bytes + lph_memory_gaps();
+}
+
 /* True if that has been enough. In the generational mode, a step collects the young objects. */
 static bool collect(const lph_memory_limit *limit, lua_State *L, bool is_full) {
   long delay = lph_memory_trim_begin();
@@ -62,7 +75,7 @@ static bool collect(const lph_memory_limit *limit, lua_State *L, bool is_full) {
   if (lua_gc(L, LUA_GCISRUNNING) == 1) lua_gc(L, LUA_GCSTEP, (size_t)0); /* see process/reclaim.c */
   if (!limit->ctx->simulated) lph_memory_trim();
   lph_memory_trim_end(delay);
-  return resident(limit->ctx) <= limit->bytes;
+  return is_within(limit);
 }
 
 /* A server gets to run `terminate`, and a callback with exactly_once fails as by an error. Any
@@ -150,6 +163,7 @@ static void check(lph_memory_limit *limit) {
   switch (limit->last) {
   case WITHIN:
     if (limit->mark < limit->bytes) limit->mark = limit->bytes;
+    if (limit->mark > with_slack(limit)) limit->mark = with_slack(limit);
     break;
   case CHILD_CRASHED: /* its data become garbage, and its next instance may leak at once */
     limit->mark = left + limit->bytes / CRASH_MARGIN;

@@ -225,6 +225,18 @@ void lph_memory_trim(void) {
   ph_env_trim();
 }
 
+static bool add_gaps(const mi_heap_t *, const mi_heap_area_t *area, void *, size_t, void *sum) {
+  size_t used = area->used * area->full_block_size;
+  if (area->committed > used) *(size_t *)sum += area->committed - used;
+  return true;
+}
+
+size_t lph_memory_gaps(void) {
+  size_t sum = 0;
+  mi_heap_visit_blocks(mi_heap_get_default(), false, add_gaps, &sum);
+  return sum;
+}
+
 bool lph_push_block(lua_State *L, char *block, size_t len) {
   bool offers = len > LARGE && lph_memory_is_own(L);
   offer.block = offers ? block : NULL;

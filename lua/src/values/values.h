@@ -14,6 +14,8 @@ bool lph_memory_is_own(lua_State *L); /* lph_memory_replace has given the state 
 long lph_memory_trim_begin(void);
 void lph_memory_trim(void);
 void lph_memory_trim_end(long delay);
+/* The bytes of mimalloc's free blocks that lie between used ones, so that no trim returns them. */
+size_t lph_memory_gaps(void);
 /* Counts what a state allocates, with whichever allocator it has. */
 typedef struct lph_alloc_meter {
   ptrdiff_t credit; /* bytes until `allows` is called, which has to renew it */
