@@ -119,6 +119,28 @@ static void a_loss_is_reported_when_a_majority_dies_during_a_round(void **) {
   sc_free(s);
 }
 
+static bool has_accepted(hs *w, void *) {
+  return durable_at(w, 1)->round.accepted.counter > 0;
+}
+
+/* Only the nodes 0, 3 and 4 have a claim. They die after node 1 has accepted the roster 012 from
+ * node 0, and before it has copied that node's table. */
+static void a_loss_is_reported_when_a_minority_completes_the_accepted_roster(void **) {
+  sc *s = sc_new(5, SC_ANY_SIDE, SC_MEMORY);
+  sc_found(s);
+  sc_blackhole(s, "12|34");
+  assert_non_null(sc_put(s, 3, 4, 1, BRIEFLY_MS));
+  sc_partition(s, "012|34");
+  assert_true(sc_until(s, has_accepted, NULL, SC_PATIENCE_MS));
+  sc_crash(s, "034");
+  sc_heal(s);
+  sc_restart(s, "034");
+  sc_ms(s, SC_SILENCE_MS);
+  assert_int_equal(sc_get(s, 1, 2, SC_PATIENCE_MS), 0);
+  assert_true(s->majority_lost > 0);
+  sc_free(s);
+}
+
 static bool is_copying_a_table(hs *w, void *) {
   return ph__is_behind(w->n[2].hub);
 }
@@ -302,6 +324,7 @@ int main(void) {
       cmocka_unit_test(a_new_roster_has_the_claims_that_its_proposer_missed),
       cmocka_unit_test(a_state_is_copied_again_when_half_of_the_voters_die_during_a_round),
       cmocka_unit_test(a_loss_is_reported_when_a_majority_dies_during_a_round),
+      cmocka_unit_test(a_loss_is_reported_when_a_minority_completes_the_accepted_roster),
       cmocka_unit_test(a_node_with_an_older_roster_does_not_vote),
       cmocka_unit_test(a_stopped_child_stays_deleted_after_its_tombstone_is_purged),
       cmocka_unit_test(a_leaving_node_waits_until_its_replicas_have_moved),
