@@ -2,7 +2,7 @@
  * the node. It is written beside its name and then renamed, so there is always a whole one. */
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
+#include <glib.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,9 +13,8 @@
 enum { SIZE_MAX_BYTES = 64 * 1024 * 1024 };
 
 static int open_folder(const char *path) {
-  char copy[LPH_VOTES_PATH + 1];
-  snprintf(copy, sizeof copy, "%s", path);
-  return open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  g_autofree char *folder = g_path_get_dirname(path);
+  return open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
 static int write_all(int fd, const uint8_t *p, size_t n) {
@@ -42,15 +41,12 @@ static int store(const char *path, const ph_bytes *votes) {
 }
 
 static bool same_file(const char *a, const char *b) {
-  char x[LPH_VOTES_PATH + 1], y[LPH_VOTES_PATH + 1];
+  g_autofree char *name = g_path_get_basename(a), *other_name = g_path_get_basename(b);
+  g_autofree char *folder = g_path_get_dirname(a), *other_folder = g_path_get_dirname(b);
   struct stat in, other;
-  snprintf(x, sizeof x, "%s", a);
-  snprintf(y, sizeof y, "%s", b);
-  if (strcmp(basename(x), basename(y)) != 0) return false;
-  snprintf(x, sizeof x, "%s", a); /* basename may have changed them */
-  snprintf(y, sizeof y, "%s", b);
-  return stat(dirname(x), &in) == 0 && stat(dirname(y), &other) == 0 && in.st_dev == other.st_dev &&
-         in.st_ino == other.st_ino;
+  if (strcmp(name, other_name) != 0 || stat(folder, &in) || stat(other_folder, &other))
+    return false;
+  return in.st_dev == other.st_dev && in.st_ino == other.st_ino;
 }
 
 const char *lph_votes_owner(lph_ctx *ctx, const char *path) {
