@@ -34,6 +34,18 @@ local function exit_follows_request(d)
   return false
 end
 
+-- True if only phub restarts a child, and the parent of its supervisor has ended in an earlier step.
+local function restart_follows_parents_exit(d)
+  local earlier = {}
+  for i = 1, #d.steps - 1 do earlier[i] = d.history[i].text end
+  local steps = table.concat(d.steps, " \n") .. " "
+  return not d.only_otp:find "%S" and some(d.only_phub, "(v%d+)%.%d+ starts ", function(supervisor)
+    return some(steps, "(%S+) start_link " .. supervisor .. " ", function(parent)
+      return table.concat(earlier, "\n"):find(parent .. "%.%d+ ended ")
+    end)
+  end)
+end
+
 return {
   {
     name = "link to a dead process kills a caller that does not trap exits",
@@ -132,5 +144,10 @@ return {
     name = "a supervisor handles exits of children before earlier requests",
     manual = "restarts children that have exited before it answers waiting requests",
     matches = exit_follows_request,
+  },
+  {
+    name = "a supervisor handles exits of children before its parent's earlier exit",
+    manual = "or follows its parent's exit",
+    matches = restart_follows_parents_exit,
   },
 }
