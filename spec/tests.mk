@@ -239,7 +239,7 @@ cppcheck: deps
 	  --cppcheck-build-dir=$(B)/cppcheck \
 	  --enable=warning,performance,portability --inline-suppr --suppress=missingIncludeSystem \
 	  --suppress=legacyUninitvar \
-	  -D_GNU_SOURCE -Icore -Ilua/src -j 2 $(CORE_SRC) $(BIND_SRC)
+	  -D_GNU_SOURCE -DLUA_VERSION_NUM=504 -Icore -Ilua/src -j 2 $(CORE_SRC) $(BIND_SRC)
 
 format: deps
 	@clang-format -i $(C_FILES)

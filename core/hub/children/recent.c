@@ -30,8 +30,8 @@ static void set_source(ph_recent_event *event, const ph_child *c) {
   const ph_nodeent *from = holder ? holder->node : ph_sys_node_at(c->hub->sys, in->source);
   snprintf(event->from, sizeof event->from, "%s", from->name);
   event->cause = holder ? ph__cause_of_departure(c->row, holder) : (ph_move_cause)in->source_cause;
-  if (event->cause == PH_MOVED_BY_PLACEMENT && in && ph__pinned(c->row, &c->hub->self))
-    event->cause = PH_MOVED_BY_REQUEST;
+  bool is_pinned_here = c->row->live && ph__pinned(c->row, &c->hub->self);
+  if (event->cause == PH_MOVED_BY_PLACEMENT && is_pinned_here) event->cause = PH_MOVED_BY_REQUEST;
 }
 
 void ph__note_recent(const ph_child *c, ph_recent_kind kind) {

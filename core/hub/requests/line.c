@@ -92,7 +92,8 @@ ph_req *ph__req_find(const ph_row *r, uint64_t counter) {
 
 bool ph__line_has_stop_before(const ph_row *r, uint64_t order) {
   const ph_req *oldest = r && r->reqs ? r->reqs->line.oldest_stop : NULL;
-  for (const ph_req *q = oldest; q && q->op->order < order;) {
+  if (!oldest) return false;
+  for (const ph_req *q = oldest; q->op->order < order;) {
     if (q->state != PH_STOP_DRAINING) return true;
     if ((q = next_of_kin(q)) == oldest) break;
   }

@@ -82,9 +82,10 @@ static ph_req *find(const ph_hub *h, const query *x) {
   if (ph_index_count(&h->requests.unbegun) == 0) return NULL;
   ph_req *oldest =
       ph_index_find(&h->requests.unbegun, hash_of(h, x->id, x->id_len), is_of_kind_and_id, x);
+  if (!oldest) return NULL;
   /* A request that was made after the submission of `later` is not earlier, nor is any behind it.
    */
-  for (q = oldest; q && (!x->later || q->added_at <= x->later->op->order);) {
+  for (q = oldest; !x->later || q->added_at <= x->later->op->order;) {
     if (is_earlier(q, x->later)) return q;
     if ((q = next_of(q)) == oldest) break;
   }

@@ -74,6 +74,7 @@ static bool is_where_it_stopped(const lph_task *t) {
  * looked up beforehand, since the frames are gone when the values come. */
 static lph_outcome resume_foreign(lph_task *t) {
   lph_wait_place place;
+  place.line = 0;
   if (!t->place) lph_find_wait(t, &place);
   lph_outcome o = lph_resume(t, lph_resumer(t->ctx));
   bool goes_on = o.why == LPH_WAITS || o.why == LPH_GIVES_WAY;

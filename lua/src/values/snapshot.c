@@ -51,8 +51,9 @@ static uint64_t address_of(lua_State *L, int index) {
   case LUA_TNUMBER: {
     if (lua_isinteger(L, index))
       return (cell){.kind = INTEGER, .bits = (uint64_t)lua_tointeger(L, index)};
+    double number = lua_tonumber(L, index);
     cell c = {.kind = FLOAT};
-    memcpy(&c.bits, &(double){lua_tonumber(L, index)}, sizeof c.bits);
+    memcpy(&c.bits, &number, sizeof c.bits);
     return c;
   }
   case LUA_TSTRING:
