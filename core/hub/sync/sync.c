@@ -23,6 +23,14 @@ void ph__send_digest(ph_hub *h, ph_member *to, bool answer) {
   if (ph__send(h, to, &b)) ph__oom(h);
 }
 
+/* The last news of a lost or stalled member may have reached only some of the others. They get the
+ * digest before the new view, so that they know what they lack when they agree on that view. */
+void ph__compare_registries(ph_hub *h) {
+  if (h->life.stage == PH_ENDS) return;
+  PH_EACH(ph_member, m, &h->members.all, all) m->sync.vain = 0;
+  ph__send_digest(h, NULL, false);
+}
+
 /* ---- Sending */
 
 void ph__exchange_end(ph_hub *h, ph_member *m) {

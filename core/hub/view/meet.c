@@ -107,13 +107,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   m->leaving = false;
   h->quorum.lost = m->node;
   if (known && ph__observes(h) && h->members.hellos == 0) forget_children(h);
-  /* Its last news may have reached only some of the others. They get the digest before the new
-   * view, so that they know what they lack when they agree on that view. */
-  if ((was || told) && h->life.stage != PH_ENDS) {
-    PH_EACH(ph_member, other, &h->members.all, all) other->sync.vain = 0;
-    ph__flush(h);
-    ph__send_digest(h, NULL, false);
-  }
+  if (was || told) ph__compare_registries(h);
   if (was) ph__view_changed(h);
   if (was) ph__dropouts_parted(h);
   if (known && !was && (ph__stores(h) || ph__restores(h))) ph__footing_check(h);

@@ -102,6 +102,7 @@ void ph__seal(ph_hub *h, ph_member *m, uint64_t seals) {
   ph__deferred_drop(h, m);
   ph__acks_lost(h, m);
   ph__moves_avoid(h, m->node);
+  ph__compare_registries(h);
   ph__view_changed(h);
   ph__include_check(h);
 }

@@ -227,7 +227,7 @@ static void a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child(void *
 }
 
 /* Node 0 becomes the arbiter. Only nodes 3 and 4 can tell it of the child. */
-static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **) {
+static sc *with_child_unknown_to_node_0(void) {
   sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_ALWAYS);
   sc_found(s);
   choose_id_for_nodes_1_2_0(s);
@@ -236,11 +236,26 @@ static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **
   sc_start(s, 1);
   sc_count_to(s, 1, 0, 2);
   assert_null(ph_hub_find(s->w->n[0].hub, s->name, strlen(s->name)));
+  return s;
+}
+
+static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **) {
+  sc *s = with_child_unknown_to_node_0();
   sc_crash(s, "12");
   assert_int_equal(sc_call(s, 0, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
   sc_restart(s, "2");
   assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 2);
   sc_free(s);
+}
+
+static void so_does_the_successor_of_a_stalled_arbiter(void **) {
+  for (uint64_t ms = 0; ms < 3000; ms += 250) {
+    sc *s = with_child_unknown_to_node_0();
+    hs_ms(s->w, ms);
+    for (int i = 1; i <= 2; i++) hs_away(s->w, i, 2 * SC_SILENCE_MS);
+    assert_int_not_equal(sc_call(s, 0, SC_READ, SC_SILENCE_MS), PH_ENOCHILD);
+    sc_free(s);
+  }
 }
 
 /* The quorum is lost at some moment of a stop, but the roster keeps a majority that can purge. */
@@ -362,6 +377,7 @@ int main(void) {
       cmocka_unit_test(a_node_that_has_missed_a_start_does_not_deny_the_child),
       cmocka_unit_test(a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child),
       cmocka_unit_test(a_new_arbiter_compares_its_registry_before_it_denies_a_child),
+      cmocka_unit_test(so_does_the_successor_of_a_stalled_arbiter),
       cmocka_unit_test(a_tombstone_is_kept_until_its_start_has_ended),
       cmocka_unit_test(a_child_ends_although_an_outdated_instance_is_starting),
       cmocka_unit_test(a_start_that_waits_for_an_undecided_one_times_out),
