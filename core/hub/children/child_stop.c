@@ -2,6 +2,8 @@
  * child.c takes over when the process has exited. */
 #include "hub/children/child_stop.h"
 
+#include "hub/internal.h"
+
 enum { KILL_AGAIN_MS = 500 }; /* if there was no memory for a signal */
 
 /* Without a quorum another node may run the child: no callback may begin here any more. */

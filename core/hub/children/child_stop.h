@@ -2,7 +2,7 @@
 #ifndef PH_CHILD_STOP_H
 #define PH_CHILD_STOP_H
 
-#include "hub/internal.h"
+#include "hub/children/children.h"
 
 int ph__child_kill(ph_hub *h, ph_child *c);
 void ph__child_gone(ph_child *c); /* It has no process. Frees it, unless it has to commit first. */
