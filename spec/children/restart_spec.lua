@@ -204,6 +204,15 @@ describe("restart_child", function()
     end
   end)
 
+  it("says why a replica fails to start, also if the time ends while it moves to the next node", function()
+    for seed = FIRST_SEED, FIRST_SEED + 19 do
+      local cluster <close> = new_cluster(2, seed)
+      cluster[1]:run(open)
+      cluster:settle()
+      assert.equal("no such currency", select(2, cluster[1]:run(restart, "none", 5000)).reason, seed)
+    end
+  end)
+
   for _, replicas in ipairs { 2, 3 } do
     it(("keeps the other %d of its replicas while one fails to start, and says why"):format(replicas - 1), function()
       local cluster <close> = new_cluster(replicas, FIRST_SEED)

@@ -71,9 +71,15 @@ end
 ---@return phub.error
 local function replica_timeout(hub_id, id)
   local err = core.error("timeout", "the child has not restarted in time")
-  local reasons = ask.some(down_nodes(holders(hub_id, id)), { "failure_here", hub_id, id }, REASON_MS)
-  err.reason = select(2, next(reasons))
-  return err
+  local deadline = core.now() + REASON_MS
+  while true do -- A replica that fails to start may be on its way to the next node.
+    local nodes, running = holders(hub_id, id)
+    local reasons = ask.some(down_nodes(nodes, running), { "failure_here", hub_id, id }, REASON_MS)
+    err.reason = select(2, next(reasons))
+    local lacks_replicas = count(running) < core.hub_instances(hub_id)
+    if err.reason or not lacks_replicas or core.now() >= deadline then return err end
+    core.sleep(POLL_MS)
+  end
 end
 
 --- Waits before the next look. Returns an error if the child is gone or ruined, or the time is over.
