@@ -87,11 +87,21 @@ describe("a field that a deploy adds to state", function()
     end)
   end
 
+  local function version(number, state)
+    return file_of(("state = { %s }, state_version = %d, migrate_state = function() end, reads = { 'peek' }")
+      :format(state, number))
+  end
+
+  it("is filled in while the only node that has run the version of the state is down", function()
+    local cluster <close> = testing.cluster { nodes = 3, actors = file_of(OLD) }
+    cluster:deploy(version(2, "coupon = 10"), { nodes = { 1 } })
+    for name = 1, 20 do cluster[1]:run(call_method, name, "clear") end
+    cluster[1]:stop()
+    cluster:deploy(version(3, "coupon = 10, limit = 100"), { nodes = { 2, 3 } })
+    for name = 1, 20 do assert.equal(100, cluster[3]:run(call_method, name, "peek").limit) end
+  end)
+
   it("is filled in by a node that has missed the version of the state", function()
-    local function version(number, state)
-      return file_of(("state = { %s }, state_version = %d, migrate_state = function() end, reads = { 'peek' }")
-        :format(state, number))
-    end
     local cluster <close> = testing.cluster { nodes = 3, actors = file_of(OLD) }
     cluster[3]:stop()
     cluster:deploy(version(2, "coupon = 10"), { nodes = { 1, 2 } })

@@ -8,6 +8,7 @@
 -- app/replaced_types.lua has further lines.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local monitors = require "phub.peer.monitors"
 local program = require "phub.internal.program"
 local registry = require "phub.app.actor.base.registry"
 local replaced_types = require "phub.app.replaced_types"
@@ -33,6 +34,7 @@ local known = {} ---@type phub.actor.field_lines
 local is_stored = true -- the record has all of `known`
 local is_new = true -- it was empty when this code started
 local was_asked = {} ---@type table<string, true>  the lines of versions for which the peers have been asked
+local monitor ---@type phub.ref?  tells nodes that connect about this code's versions
 
 ---@alias phub.actor.declared_fields
 ---| { name: string, state_version: integer, state_fields: string[], defaults: table? }
@@ -232,6 +234,31 @@ ask.handle("add_to_type_record", function(_, lines)
   return true
 end)
 
+--- The lines of this code's versions after the first. Other nodes may skip those, and yet get their states.
+---@return string[]
+local function lines_of_later_versions()
+  local lines = {}
+  for _, def in ipairs(registry.all()) do
+    if def.state_version > 1 then
+      table.insert(lines, line_of(def))
+      for _, field in ipairs(def.state_fields) do table.insert(lines, line_of(def, field)) end
+    end
+  end
+  return lines
+end
+
+--- Adds those lines to the other directories now, because this node may be down when one of them needs them.
+local function tell_peers()
+  if monitor then monitors.remove(monitor) end
+  local lines = lines_of_later_versions()
+  if not (record and record.is_local and lines[1]) then return end
+  local function tell(nodes) ask.some(nodes, { "add_to_type_record", lines }, PEERS_MS) end
+  monitor = monitors.add(function(event, node)
+    if event == "nodeup" then core.spawn(function() tell { node } end) end
+  end)
+  if core.node_started() then core.spawn(function() tell(core.node_list()) end) end
+end
+
 --- Adds the declared types to the record, once they have passed.
 function added_fields.store()
   if added_fields.on_added then return end
@@ -244,6 +271,7 @@ function added_fields.store()
     for _, field in ipairs(def.state_fields) do add(line_of(def, field)) end
   end
   write()
+  tell_peers()
 end
 
 return added_fields
