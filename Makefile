@@ -189,7 +189,8 @@ ENTRY_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/core.o)
 $(ENTRY_OBJ): lua/src
 $(ENTRY_OBJ): OWN_CFLAGS = $(if $(HAS_APP),-DLPH_HAS_APP)
 
-GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/,io/new_files.o io/zones.o modules/json_read.o strategy/votes.o))
+GLIB_OBJ := $(foreach d,obj lto,$(addprefix $(B)/$(d)/lua/src/,io/new_files.o io/zones.o modules/json_read.o \
+  storage/backup.o strategy/votes.o))
 $(GLIB_OBJ): OWN_CFLAGS = $(GLIB_CFLAGS)
 
 $(B)/phub/core.so: $(MODULE_OBJ)

@@ -3,7 +3,7 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <libgen.h>
+#include <glib.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -365,10 +365,9 @@ static int remove_storage_directory(lua_State *L) {
 /* publish_file(from, to) -> true, or nil, message. Gives a complete file its mode and its name. */
 static int publish_file(lua_State *L) {
   const char *from = luaL_checkstring(L, 1), *to = luaL_checkstring(L, 2);
-  char copy[PATH_MAX];
-  snprintf(copy, sizeof copy, "%s", to);
+  g_autofree char *folder = g_path_get_dirname(to);
   bool failed =
-      chmod(from, 0600) || lph_sync_file(from) || rename(from, to) || lph_sync_file(dirname(copy));
+      chmod(from, 0600) || lph_sync_file(from) || rename(from, to) || lph_sync_file(folder);
   return luaL_fileresult(L, !failed, NULL);
 }
 
