@@ -70,7 +70,7 @@ static void drop_moved_messages(ph_hub *h, ph_proc *p) {
 void ph__child_ends(ph_hub *h, ph_child *c) {
   bool has_handed_over = c->proc->held && c->stage == PH_INSTANCE_NONE && !c->proc->saves;
   if (has_handed_over && c->proc->handover == PH_HANDS_CALLS) drop_moved_messages(h, c->proc);
-  /* Its state has gone: what it answers would be lost. Or it begins anew once there is a quorum. */
+  /* Unread messages return to their senders during a handover, and while there is no quorum. */
   if (c->proc->held || ph__partitioned(&h->self)) ph__mail_back(h, c, ph__partitioned(&h->self));
   if (has_handed_over) ph__child_read(c, true);
   ph_hold(c->proc, false);

@@ -5,6 +5,6 @@
 #include "hub/children/children.h"
 
 int ph__child_kill(ph_hub *h, ph_child *c);
-void ph__child_gone(ph_child *c); /* It has no process. Frees it, unless it has to commit first. */
+void ph__child_gone(ph_child *c); /* Frees a child without a process, after its last commit. */
 
 #endif

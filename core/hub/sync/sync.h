@@ -31,7 +31,7 @@ void ph__exchange(ph_hub *h, ph_member *m); /* sends all that the member may lac
 bool ph__exchanging(ph_hub *h, ph_member *m);
 void ph__exchange_end(ph_hub *h, ph_member *m);
 void ph__send_digest(ph_hub *h, ph_member *to, bool answer); /* NULL: to all */
-void ph__compare_registries(ph_hub *h); /* before a view that does without a member */
+void ph__compare_registries(ph_hub *h); /* after a member is lost or has stalled */
 void ph__send_buckets(ph_hub *h, ph_member *m, bool answer);
 void ph__send_snap(ph_hub *h, ph_member *m, bool begin);
 void ph__round_ends(ph_member *m);

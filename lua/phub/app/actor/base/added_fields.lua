@@ -234,7 +234,8 @@ ask.handle("add_to_type_record", function(_, lines)
   return true
 end)
 
---- The lines of this code's versions after the first. Other nodes may skip those, and yet get their states.
+--- The record's lines for the types whose state_version is above 1.
+--- A node that never runs such a version may still have to migrate its states.
 ---@return string[]
 local function lines_of_later_versions()
   local lines = {}
