@@ -4,11 +4,11 @@
 
 #define SNAPSHOT "phub.snapshot"
 
-typedef enum : uint8_t { NIL, BOOLEAN, INTEGER, FLOAT, STRING, LIGHT, OBJECT } kind;
+typedef enum : uint32_t { NIL, BOOLEAN, INTEGER, FLOAT, STRING, LIGHT, OBJECT } kind;
 
 typedef struct cell {
-  uint64_t bits;   /* the value, or its address */
-  uint32_t anchor; /* from STRING on: where the list of anchors has it */
+  uint64_t bits;  /* the value, or its address */
+  uint32_t index; /* from STRING on: in the Lua list that keeps it, and among the objects, from 1 */
   kind kind;
 } cell;
 
@@ -16,25 +16,37 @@ typedef struct entry {
   cell key, value;
 } entry;
 
-/* A value with an identity, and its first place. */
+/* A value with an identity. A member's object outlasts `clear`, with the copy of its entries. */
+typedef struct object {
+  cell value;          /* NIL once it is dropped */
+  uint32_t first, end; /* those entries */
+  uint32_t position;   /* among the members, from 1; or 0 */
+  uint32_t passed;     /* the index of a set of skipped values that lacks it */
+} object;
+
+/* An object that `add` has reached since `clear`, and its first place. */
 typedef struct member {
-  cell value, parent, key;
-  uint32_t slot;
-  uint32_t end; /* of its entries, which follow those of the member before */
-  bool is_copied;
+  cell parent, key;
+  uint32_t object;
+  enum : uint32_t { UNCOPIED, COPIED, LEFT_OUT } state;
 } member;
 
 /* The user values of a snapshot. Its arrays are userdata, so the collector counts them. */
-enum { ANCHOR_LIST = 1, ENTRY_ARRAY, MEMBER_ARRAY, SLOT_ARRAY };
+enum { STRING_LIST = 1, OBJECT_LIST, ENTRY_ARRAY, OBJECT_ARRAY, MEMBER_ARRAY, SLOT_ARRAY };
 
 typedef struct snapshot {
   entry *entries;
-  member *members;
-  uint32_t *slots; /* a hash table of positions in `members`, from 1, with twice their room */
-  uint32_t entry_count, entry_room, member_count, member_room, anchor_count;
+  object *objects;
+  member *members; /* with the room of the objects */
+  uint32_t *slots; /* a hash table of the objects' indices, with twice their room */
+  uint32_t entry_count, entry_room, object_count, object_room, member_count, string_count;
+  uint32_t skipped;    /* the index of the last such set */
+  size_t string_bytes; /* of those in the list */
+  size_t fresh_bytes;  /* what the copies took when none was outdated; 0 until the next `clear` */
+  bool has_object_key; /* then an entry has an object that is no member */
 } snapshot;
 
-enum { LEAST_ROOM = 16, MOST_ROOM = 1 << 30, KNOWN_KEYS = 32 };
+enum { LEAST_ROOM = 16, MOST_ROOM = 1 << 30, KNOWN_KEYS = 32, SPARE_BYTES = 4096 };
 
 /* ---- Cells */
 
@@ -74,17 +86,19 @@ static bool is_plain(cell c) {
   if (c->kind == STRING || c->kind == OBJECT) return address_of(L, index) == c->bits;
   if (c->kind == INTEGER)
     return lua_isinteger(L, index) && (uint64_t)lua_tointeger(L, index) == c->bits;
+  if (c->kind == BOOLEAN && !c->bits) return !lua_toboolean(L, index); /* an entry has no nil */
   cell now = cell_of(L, index);
   return now.kind == c->kind && now.bits == c->bits;
 }
 
-/* Each method has the list of anchors at this index, after its arguments. */
-enum { SELF = 1, ANCHORS = 6 };
+/* Each method has the two lists at these indices, after its arguments. */
+enum { SELF = 1, STRINGS = 6, OBJECTS };
 
 static snapshot *begin_method(lua_State *L) {
   snapshot *s = luaL_checkudata(L, SELF, SNAPSHOT);
-  lua_settop(L, ANCHORS - 1);
-  lua_getiuservalue(L, SELF, ANCHOR_LIST);
+  lua_settop(L, STRINGS - 1);
+  lua_getiuservalue(L, SELF, STRING_LIST);
+  lua_getiuservalue(L, SELF, OBJECT_LIST);
   return s;
 }
 
@@ -95,27 +109,22 @@ static void push_cell(lua_State *L, const cell *c) {
   if (c->kind == BOOLEAN) lua_pushboolean(L, (int)c->bits);
   if (c->kind == INTEGER) lua_pushinteger(L, (lua_Integer)c->bits);
   if (c->kind == FLOAT) lua_pushnumber(L, number);
-  if (c->kind >= STRING) lua_rawgeti(L, ANCHORS, c->anchor);
+  if (c->kind >= STRING) lua_rawgeti(L, c->kind == STRING ? STRINGS : OBJECTS, c->index);
 }
 
-/* [-1, +0] */
-[[gnu::always_inline]] static inline cell keep_top(lua_State *L, snapshot *s) {
-  cell c = cell_of(L, -1);
-  if (c.kind < STRING) {
-    lua_pop(L, 1);
-    return c;
+/* Goes on with the traversal of a table, whose key follows it on the stack, while it yields these
+ * entries. Returns true at one that differs, which stays there, and false at the table's end. */
+[[gnu::always_inline]] static inline bool find_difference(lua_State *L, int table, const entry **at,
+                                                          const entry *end) {
+  for (; lua_next(L, table); lua_pop(L, 1), ++*at) {
+    if (*at == end) return true;
+    if (!is_identical(L, table + 1, &(*at)->key) || !is_identical(L, table + 2, &(*at)->value))
+      return true;
   }
-  c.anchor = ++s->anchor_count;
-  lua_rawseti(L, ANCHORS, c.anchor);
-  return c;
+  return false;
 }
 
-static cell keep(lua_State *L, snapshot *s, int index) {
-  lua_pushvalue(L, index);
-  return keep_top(L, s);
-}
-
-/* ---- Members */
+/* ---- Objects */
 
 /* Replaces an array by one of `size` bytes, which begins with its first `used` bytes. */
 static void *replace_array(lua_State *L, int which, const void *old, size_t used, size_t size) {
@@ -130,58 +139,65 @@ static uint32_t doubled(lua_State *L, uint32_t room) {
   return room ? 2 * room : LEAST_ROOM;
 }
 
-/* The slot with this value's position, or else the free one for it. */
+/* The slot with this value's index, or else the free one for it. */
 static uint32_t *slot_of(const snapshot *s, cell value) {
-  uint32_t mask = 2 * s->member_room - 1;
+  uint32_t mask = 2 * s->object_room - 1;
   for (uint32_t i = (uint32_t)(value.bits * 0x9E3779B97F4A7C15 >> 32);; i++) {
     uint32_t *slot = &s->slots[i & mask];
     if (!*slot) return slot;
-    const cell *known = &s->members[*slot - 1].value;
+    const cell *known = &s->objects[*slot - 1].value;
     if (known->bits == value.bits && known->kind == value.kind) return slot;
   }
 }
 
-static void index_member(snapshot *s, uint32_t *slot, uint32_t position) {
-  *slot = position;
-  s->members[position - 1].slot = (uint32_t)(slot - s->slots);
-}
-
-static void grow_members(lua_State *L, snapshot *s) {
-  size_t room = doubled(L, s->member_room), slot_bytes = 2 * room * sizeof *s->slots;
+static void grow_objects(lua_State *L, snapshot *s) {
+  size_t room = doubled(L, s->object_room), slot_bytes = 2 * room * sizeof *s->slots;
+  s->objects = replace_array(L, OBJECT_ARRAY, s->objects, s->object_count * sizeof(object),
+                             room * sizeof(object));
   s->members = replace_array(L, MEMBER_ARRAY, s->members, s->member_count * sizeof(member),
                              room * sizeof(member));
   s->slots = memset(replace_array(L, SLOT_ARRAY, NULL, 0, slot_bytes), 0, slot_bytes);
-  s->member_room = (uint32_t)room;
-  for (uint32_t i = 0; i < s->member_count; i++)
-    index_member(s, slot_of(s, s->members[i].value), i + 1);
+  s->object_room = (uint32_t)room;
+  for (uint32_t i = 0; i < s->object_count; i++) *slot_of(s, s->objects[i].value) = i + 1;
+}
+
+/* [-1, +0] */
+[[gnu::always_inline]] static inline cell keep_top(lua_State *L, snapshot *s) {
+  cell c = cell_of(L, -1);
+  if (c.kind == STRING) {
+    s->string_bytes += lua_rawlen(L, -1);
+    lua_rawseti(L, STRINGS, c.index = ++s->string_count);
+    return c;
+  }
+  if (!is_plain(c)) {
+    if (s->object_count == s->object_room) grow_objects(L, s);
+    uint32_t *slot = slot_of(s, c);
+    if (!*slot) {
+      lua_rawseti(L, OBJECTS, c.index = s->object_count + 1);
+      s->objects[s->object_count++] = (object){.value = c};
+      *slot = c.index;
+      return c;
+    }
+    c.index = *slot;
+  }
+  lua_pop(L, 1);
+  return c;
+}
+
+static cell keep(lua_State *L, snapshot *s, int index) {
+  lua_pushvalue(L, index);
+  return keep_top(L, s);
 }
 
 /* ---- Copying */
 
-/* The stack of `add`: its arguments, the anchors, its options, and the table being copied. */
-enum { VALUE = 2, PARENT, KEY, OPTIONS, SKIPPED = ANCHORS + 1, OPAQUE, UNREAD, CLOSURES, TABLE };
+/* The stack of `add`: its arguments, the lists, its options, and the table being copied. */
+enum { VALUE = 2, PARENT, KEY, OPTIONS, SKIPPED = OBJECTS + 1, OPAQUE, UNREAD, CLOSURES, TABLE };
 
 typedef struct walk {
   snapshot *s;
-  bool skips;
-  cell keys[KNOWN_KEYS]; /* Records share their keys, which need only one anchor. */
+  cell keys[KNOWN_KEYS]; /* Records share their keys, which need to be kept only once. */
 } walk;
-
-static bool is_skipped(lua_State *L, cell value) {
-  lua_rawgeti(L, ANCHORS, value.anchor);
-  bool has = lua_rawget(L, SKIPPED) != LUA_TNIL;
-  lua_pop(L, 1);
-  return has;
-}
-
-static void add_member(lua_State *L, walk *w, cell value, cell parent, cell key) {
-  snapshot *s = w->s;
-  if (s->member_count == s->member_room) grow_members(L, s);
-  uint32_t *slot = slot_of(s, value);
-  if (*slot || (w->skips && is_skipped(L, value))) return;
-  s->members[s->member_count] = (member){.value = value, .parent = parent, .key = key};
-  index_member(s, slot, ++s->member_count);
-}
 
 static cell keep_key(lua_State *L, walk *w) {
   uint64_t address = address_of(L, -1);
@@ -194,6 +210,51 @@ static cell keep_key(lua_State *L, walk *w) {
   return *known;
 }
 
+static void add_entry(lua_State *L, snapshot *s, entry e) {
+  if (s->entry_count == s->entry_room) {
+    size_t room = doubled(L, s->entry_room);
+    s->entries = replace_array(L, ENTRY_ARRAY, s->entries, s->entry_count * sizeof(entry),
+                               room * sizeof(entry));
+    s->entry_room = (uint32_t)room;
+  }
+  s->entries[s->entry_count++] = e;
+}
+
+/* A table that has changed since its last copy gets a new one at the end. */
+static void update_copy(lua_State *L, walk *w, uint32_t index) {
+  snapshot *s = w->s;
+  uint32_t first = s->objects[index - 1].first, new_first = s->entry_count;
+  const entry *at = &s->entries[first];
+  lua_pushnil(L);
+  bool differs = find_difference(L, TABLE, &at, &s->entries[s->objects[index - 1].end]);
+  uint32_t end = (uint32_t)(at - s->entries);
+  if (differs) {
+    for (; first < end; first++) add_entry(L, s, s->entries[first]);
+    do {
+      cell value = keep_top(L, s), key = keep_key(L, w);
+      if (!is_plain(key)) s->has_object_key = true;
+      add_entry(L, s, (entry){key, value});
+    } while (lua_next(L, TABLE));
+    first = new_first;
+    end = s->entry_count;
+  }
+  s->objects[index - 1].first = first;
+  s->objects[index - 1].end = end;
+}
+
+[[gnu::always_inline]] static inline void add_member(snapshot *s, const cell *value,
+                                                     const cell *parent, const cell *key) {
+  if (is_plain(*value) || !is_plain(*key) || s->objects[value->index - 1].position) return;
+  s->members[s->member_count] = (member){.parent = *parent, .key = *key, .object = value->index};
+  s->objects[value->index - 1].position = ++s->member_count;
+}
+
+static void add_members_of(snapshot *s, const object *table) {
+  const entry *end = &s->entries[table->end];
+  for (const entry *e = &s->entries[table->first]; e < end; e++)
+    add_member(s, &e->value, &table->value, &e->key);
+}
+
 static bool is_readable(lua_State *L) {
   if (!lua_getmetatable(L, TABLE)) return true;
   lua_gettable(L, OPAQUE);
@@ -202,19 +263,12 @@ static bool is_readable(lua_State *L) {
   return !is_opaque;
 }
 
-static void copy_table(lua_State *L, walk *w, cell table) {
-  snapshot *s = w->s;
-  for (lua_pushnil(L); lua_next(L, TABLE);) {
-    cell value = keep_top(L, s), key = keep_key(L, w);
-    if (s->entry_count == s->entry_room) {
-      size_t room = doubled(L, s->entry_room);
-      s->entries = replace_array(L, ENTRY_ARRAY, s->entries, s->entry_count * sizeof(entry),
-                                 room * sizeof(entry));
-      s->entry_room = (uint32_t)room;
-    }
-    s->entries[s->entry_count++] = (entry){key, value};
-    if (!is_plain(value) && is_plain(key)) add_member(L, w, value, table, key);
-  }
+static bool is_skipped(lua_State *L, object *o, uint32_t set) {
+  if (!set || o->passed == set) return false;
+  lua_pushvalue(L, TABLE);
+  if (lua_rawget(L, SKIPPED) == LUA_TNIL) o->passed = set;
+  lua_pop(L, 1);
+  return o->passed != set;
 }
 
 /* snapshot:add(value, parent, key, options) adds the value and what its tables hold, and returns
@@ -222,30 +276,32 @@ static void copy_table(lua_State *L, walk *w, cell table) {
  *
  *   opaque    by metatable: true if such tables are not copied
  *   unread    nor is this table
- *   skipped   nil, or a set of values that are no members
- *   closures  a list, to which the functions are appended */
+ *   skipped   nil, or a set that never grows. Its values are not copied, and `find` omits them
+ *   closures  a list, to which the other functions are appended */
 static int add(lua_State *L) {
   static const char *const options[] = {"skipped", "opaque", "unread", "closures"};
   walk w = {.s = begin_method(L)};
   snapshot *s = w.s;
   for (int i = SKIPPED; i <= CLOSURES; i++) lua_getfield(L, OPTIONS, options[i - SKIPPED]);
   luaL_argcheck(L, lua_istable(L, CLOSURES), OPTIONS, "closures expected");
-  w.skips = lua_istable(L, SKIPPED);
+  s->skipped = keep(L, s, SKIPPED).index;
   uint64_t unread = address_of(L, UNREAD);
   uint32_t at = s->member_count;
   cell root = keep(L, s, VALUE), parent = keep(L, s, PARENT), key = keep(L, s, KEY);
-  if (!is_plain(root)) add_member(L, &w, root, parent, key);
-  for (; at < s->member_count; at++) {
-    cell value = s->members[at].value;
-    int type = lua_rawgeti(L, ANCHORS, value.anchor);
-    bool is_copied = type == LUA_TTABLE && value.bits != unread && is_readable(L);
-    if (is_copied) copy_table(L, &w, value);
-    s->members[at].is_copied = is_copied;
-    s->members[at].end = s->entry_count;
-    if (type == LUA_TFUNCTION)
+  add_member(s, &root, &parent, &key);
+  for (; at < s->member_count; at++, lua_pop(L, 1)) {
+    uint32_t index = s->members[at].object;
+    int type = lua_rawgeti(L, OBJECTS, index);
+    if (is_skipped(L, &s->objects[index - 1], s->skipped)) {
+      s->members[at].state = LEFT_OUT;
+    } else if (type == LUA_TFUNCTION) {
+      lua_pushvalue(L, TABLE);
       lua_rawseti(L, CLOSURES, (lua_Integer)lua_rawlen(L, CLOSURES) + 1);
-    else
-      lua_pop(L, 1);
+    } else if (type == LUA_TTABLE && s->objects[index - 1].value.bits != unread && is_readable(L)) {
+      update_copy(L, &w, index);
+      s->members[at].state = COPIED;
+      add_members_of(s, &s->objects[index - 1]);
+    }
   }
   lua_pushinteger(L, s->member_count);
   return 1;
@@ -254,7 +310,7 @@ static int add(lua_State *L) {
 /* ---- Comparing */
 
 /* The stack of `changes`. REST has the old entries that the traversal has yet to meet. */
-enum { CHANGES = ANCHORS + 1, CONTAINER, NEW_KEY, NEW_VALUE, OLD, REST = ANCHORS - 1 };
+enum { CHANGES = OBJECTS + 1, CONTAINER, NEW_KEY, NEW_VALUE, OLD, REST = STRINGS - 1 };
 
 /* 1 differs from 1.0, and NaN equals NaN. */
 static bool is_same(lua_State *L, int a, int b) {
@@ -307,12 +363,11 @@ static void compare_rest(lua_State *L, const entry *at, const entry *end, bool h
 
 /* A table usually keeps its order, so REST is made only at the first key that is out of place. */
 static void compare_table(lua_State *L, const entry *at, const entry *end) {
-  for (lua_pushnil(L); lua_next(L, CONTAINER); lua_settop(L, NEW_KEY), at++) {
+  for (lua_pushnil(L); find_difference(L, CONTAINER, &at, end); lua_settop(L, NEW_KEY), at++) {
     if (at == end || !is_identical(L, NEW_KEY, &at->key)) {
       compare_rest(L, at, end, true);
       return;
     }
-    if (is_identical(L, NEW_VALUE, &at->value)) continue;
     push_cell(L, &at->value);
     if (!is_same(L, NEW_VALUE, OLD)) add_change(L, false);
   }
@@ -322,14 +377,13 @@ static void compare_table(lua_State *L, const entry *at, const entry *end) {
 /* snapshot:changes() -> a list of { container, key, value, old } */
 static int changes(lua_State *L) {
   const snapshot *s = begin_method(L);
-  uint32_t first = 0;
   lua_newtable(L);
-  for (uint32_t i = 0; i < s->member_count; first = s->members[i++].end) {
-    const member *m = &s->members[i];
-    if (!m->is_copied) continue;
-    lua_rawgeti(L, ANCHORS, m->value.anchor);
-    compare_table(L, &s->entries[first], &s->entries[m->end]);
-    lua_settop(L, CHANGES);
+  for (uint32_t i = 0; i < s->member_count; i++) {
+    if (s->members[i].state != COPIED) continue;
+    const object *table = &s->objects[s->members[i].object - 1];
+    lua_rawgeti(L, OBJECTS, table->value.index);
+    compare_table(L, &s->entries[table->first], &s->entries[table->end]);
+    lua_pop(L, 1);
   }
   return 1;
 }
@@ -339,8 +393,9 @@ static int changes(lua_State *L) {
 /* snapshot:find(value) -> its position among the members, its parent and its key; or nothing */
 static int find(lua_State *L) {
   const snapshot *s = begin_method(L);
-  uint32_t position = *slot_of(s, cell_of(L, VALUE));
-  if (!position) return 0;
+  uint32_t index = *slot_of(s, cell_of(L, VALUE));
+  uint32_t position = index ? s->objects[index - 1].position : 0;
+  if (!position || s->members[position - 1].state == LEFT_OUT) return 0;
   lua_pushinteger(L, position);
   push_cell(L, &s->members[position - 1].parent);
   push_cell(L, &s->members[position - 1].key);
@@ -352,15 +407,42 @@ static int get_member(lua_State *L) {
   const snapshot *s = begin_method(L);
   lua_Integer position = luaL_checkinteger(L, VALUE);
   luaL_argcheck(L, position >= 1 && position <= s->member_count, VALUE, "no such member");
-  push_cell(L, &s->members[position - 1].value);
+  lua_rawgeti(L, OBJECTS, s->members[position - 1].object);
   return 1;
 }
 
-/* snapshot:clear() keeps the memory, and the old objects until new ones take their anchors. */
+/* Keeps the members' copies, and lets Lua collect the other objects. */
+static void forget_members(lua_State *L, snapshot *s) {
+  for (uint32_t index = 1; index <= s->object_count; index++) {
+    object *o = &s->objects[index - 1];
+    bool is_unused = !o->position && index != s->skipped;
+    if (is_unused && o->value.kind != NIL) {
+      o->value.kind = NIL;
+      lua_pushnil(L);
+      lua_rawseti(L, OBJECTS, index);
+    }
+    if (!o->position || s->members[o->position - 1].state != COPIED) o->end = o->first;
+    o->position = 0;
+  }
+  s->member_count = 0;
+}
+
+/* snapshot:clear() prepares the next use. That begins afresh once outdated copies and strings take
+ * as much memory as the others. */
 static int clear(lua_State *L) {
   snapshot *s = begin_method(L);
-  for (uint32_t i = 0; i < s->member_count; i++) s->slots[s->members[i].slot] = 0;
-  s->entry_count = s->member_count = s->anchor_count = 0;
+  size_t bytes =
+      s->entry_count * sizeof(entry) + s->object_count * sizeof(object) + s->string_bytes;
+  if (!s->fresh_bytes) s->fresh_bytes = bytes;
+  forget_members(L, s);
+  if (bytes <= 2 * s->fresh_bytes + SPARE_BYTES && !s->has_object_key) return 0;
+  memset(s->slots, 0, 2 * (size_t)s->object_room * sizeof *s->slots);
+  *s = (snapshot){.entries = s->entries,
+                  .objects = s->objects,
+                  .members = s->members,
+                  .slots = s->slots,
+                  .entry_room = s->entry_room,
+                  .object_room = s->object_room};
   return 0;
 }
 
@@ -369,10 +451,12 @@ static int snapshot_new(lua_State *L) {
   snapshot *s = lua_newuserdatauv(L, sizeof *s, SLOT_ARRAY);
   *s = (snapshot){.entry_room = LEAST_ROOM};
   luaL_setmetatable(L, SNAPSHOT);
-  lua_newtable(L);
-  lua_setiuservalue(L, SELF, ANCHOR_LIST);
+  for (int list = STRING_LIST; list <= OBJECT_LIST; list++) {
+    lua_newtable(L);
+    lua_setiuservalue(L, SELF, list);
+  }
   s->entries = replace_array(L, ENTRY_ARRAY, NULL, 0, LEAST_ROOM * sizeof(entry));
-  grow_members(L, s);
+  grow_objects(L, s);
   return 1;
 }
 
