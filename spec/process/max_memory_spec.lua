@@ -74,6 +74,9 @@ local LEAKS = {
   ["its state"] = function(state, page)
     for i = 1, 1024 do state[i] = page() end
   end,
+  ["strings from buffers, which Lua 5.5 does not count"] = function(state, page)
+    for i = 1, 1024 do state[i] = page():upper() end
+  end,
   ["the locals of a callback"] = function(_, page)
     local list = {}
     for _ = 1, 1024 do table.insert(list, page()) end

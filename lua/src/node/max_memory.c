@@ -44,8 +44,7 @@ struct lph_memory_limit {
 static const char report_key = 0;
 
 static size_t heap(const lph_ctx *ctx) {
-  int kb = lua_gc(ctx->service, LUA_GCCOUNT);
-  return kb > 0 ? (size_t)kb * 1024 : 0; /* -1 in a finalizer */
+  return lph_alloc_meter_used(ctx->service, &ctx->memory_limit->meter);
 }
 
 /* Simulated nodes share one OS process. */
@@ -189,7 +188,8 @@ static void check_if_due(lph_ctx *ctx, bool is_in_hook) {
   lph_memory_limit *limit = ctx->memory_limit;
   if (is_in_hook && limit->requests < REQUESTS) return;
   limit->requests = 0;
-  bool can_collect = heap(ctx) > 0; /* a program may end in a finalizer: see process/run.c */
+  /* A program may end in a finalizer, where lua_gc gives -1: see process/run.c. */
+  bool can_collect = lua_gc(ctx->service, LUA_GCCOUNT) > 0;
   if (can_collect && is_due(limit, resident(ctx))) check(limit);
   ctx->memory_due = ph_due(ctx->env, SAMPLE_MS);
 }
@@ -229,7 +229,7 @@ static bool allows(lph_alloc_meter *meter, size_t growth) {
 
 /* ---- For Lua ---- */
 
-/* The record is not freed if an allocator of the host's still passes blocks to its meter. */
+/* The record is not freed if blocks may still pass its meter. */
 void lph_memory_limit_end(lph_ctx *ctx) {
   lph_memory_limit *limit = ctx->memory_limit;
   if (limit && lph_alloc_meter_remove(ctx->main, &limit->meter)) free(limit);

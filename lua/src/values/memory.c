@@ -139,21 +139,43 @@ static bool charge(lph_alloc_meter *meter, size_t size) { /* false: the credit i
   return meter->credit >= 0;
 }
 
+/* Lua 5.5 makes an external string of a long buffer, as in string.rep or io.read. Its collector
+ * does not count that block, and frees it with the allocator that the state had at that time. */
+enum { HAS_EXTERNAL_STRINGS = LUA_VERSION_NUM >= 505 };
+
+static void *counted(lph_alloc_meter *meter, void *result, size_t had, size_t size) {
+  if (HAS_EXTERNAL_STRINGS && (result || !size)) meter->used += (ptrdiff_t)(size - had);
+  return result;
+}
+
 /* Two lua_Alloc with a meter. The first is faster, since the stock allocator ignores its `ud`. */
 static void *allocate_metered(void *meter, void *block, size_t old, size_t size) {
-  if (size && !charge(meter, size)) return out_of_credit(meter, block, old, size);
-  return allocate(meter, block, old, size);
+  void *result = size && !charge(meter, size) ? out_of_credit(meter, block, old, size)
+                                              : allocate(meter, block, old, size);
+  return counted(meter, result, block ? old : 0, size);
 }
 
 static void *pass_metered(void *ud, void *block, size_t old, size_t size) {
   lph_alloc_meter *meter = ud;
-  if (size && !charge(meter, size)) return out_of_credit(meter, block, old, size);
-  return meter->allocate(meter->ud, block, old, size);
+  void *result = size && !charge(meter, size) ? out_of_credit(meter, block, old, size)
+                                              : meter->allocate(meter->ud, block, old, size);
+  return counted(meter, result, block ? old : 0, size);
+}
+
+static size_t collectors_count(lua_State *L) {
+  int kb = lua_gc(L, LUA_GCCOUNT);
+  return kb > 0 ? (size_t)kb * 1024 : 0; /* -1 in a finalizer */
 }
 
 void lph_alloc_meter_install(lua_State *L, lph_alloc_meter *meter) {
+  meter->used = (ptrdiff_t)collectors_count(L);
   meter->allocate = lua_getallocf(L, &meter->ud);
   lua_setallocf(L, meter->allocate == allocate ? allocate_metered : pass_metered, meter);
+}
+
+size_t lph_alloc_meter_used(lua_State *L, const lph_alloc_meter *meter) {
+  if (!HAS_EXTERNAL_STRINGS) return collectors_count(L);
+  return meter->used > 0 ? (size_t)meter->used : 0;
 }
 
 static bool allow_all(lph_alloc_meter *meter, size_t) {
@@ -167,7 +189,7 @@ bool lph_alloc_meter_remove(lua_State *L, lph_alloc_meter *meter) {
   bool is_on_top = ud == meter && (current == allocate_metered || current == pass_metered);
   meter->allows = allow_all;
   if (is_on_top) lua_setallocf(L, meter->allocate, meter->ud);
-  return is_on_top;
+  return is_on_top && !HAS_EXTERNAL_STRINGS;
 }
 
 bool lph_memory_is_own(lua_State *L) {

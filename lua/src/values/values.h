@@ -23,9 +23,12 @@ typedef struct lph_alloc_meter {
   bool (*allows)(struct lph_alloc_meter *meter, size_t growth);
   lua_Alloc allocate; /* of the state without the meter */
   void *ud;
+  ptrdiff_t used; /* for lph_alloc_meter_used */
 } lph_alloc_meter;
 void lph_alloc_meter_install(lua_State *L, lph_alloc_meter *meter);
-/* false: another allocator has been set on top, so the meter must stay valid. It calls nothing. */
+/* The bytes of the state's blocks. In a finalizer, it may be 0. */
+size_t lph_alloc_meter_used(lua_State *L, const lph_alloc_meter *meter);
+/* false: blocks may still pass the meter, so it must stay valid. It calls nothing. */
 bool lph_alloc_meter_remove(lua_State *L, lph_alloc_meter *meter);
 
 /* value.c */
