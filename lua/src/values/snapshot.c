@@ -4,11 +4,12 @@
 
 #define SNAPSHOT "phub.snapshot"
 
-typedef enum : uint32_t { NIL, BOOLEAN, INTEGER, FLOAT, STRING, LIGHT, OBJECT } kind;
+/* A NAME is a short string as a key, which many entries share. A STRING belongs to one entry. */
+typedef enum : uint32_t { NIL, BOOLEAN, INTEGER, FLOAT, NAME, STRING, OBJECT, LIGHT } kind;
 
 typedef struct cell {
   uint64_t bits;  /* the value, or its address */
-  uint32_t index; /* from STRING on: in the Lua list that keeps it, and among the objects, from 1 */
+  uint32_t index; /* from NAME on: in the Lua list that keeps it, and among the objects, from 1 */
   kind kind;
 } cell;
 
@@ -21,7 +22,7 @@ typedef struct object {
   cell value;          /* NIL once it is dropped */
   uint32_t first, end; /* those entries */
   uint32_t position;   /* among the members, from 1; or 0 */
-  uint32_t passed;     /* the index of a set of skipped values that lacks it */
+  uint32_t passed;     /* the snapshot's `skipped`, once it is known not to be in that set */
 } object;
 
 /* An object that `add` has reached since `clear`, and its first place. */
@@ -40,13 +41,12 @@ typedef struct snapshot {
   member *members; /* with the room of the objects */
   uint32_t *slots; /* a hash table of the objects' indices, with twice their room */
   uint32_t entry_count, entry_room, object_count, object_room, member_count, string_count;
-  uint32_t skipped;    /* the index of the last such set */
-  size_t string_bytes; /* of those in the list */
-  size_t fresh_bytes;  /* what the copies took when none was outdated; 0 until the next `clear` */
+  uint32_t skipped;   /* the index of that option of the last `add`, or 0 */
+  size_t fresh_count; /* of entries and objects, when none was outdated; 0 until the next `clear` */
   bool has_object_key; /* then an entry has an object that is no member */
 } snapshot;
 
-enum { LEAST_ROOM = 16, MOST_ROOM = 1 << 30, KNOWN_KEYS = 32, SPARE_BYTES = 4096 };
+enum { LEAST_ROOM = 16, MOST_ROOM = 1 << 30, KNOWN_KEYS = 32, MAX_NAME = 40, SPARE = 128 };
 
 /* ---- Cells */
 
@@ -83,7 +83,7 @@ static bool is_plain(cell c) {
 
 /* False also for equal long strings at two addresses, and for 0.0 and -0.0. */
 [[gnu::always_inline]] static inline bool is_identical(lua_State *L, int index, const cell *c) {
-  if (c->kind == STRING || c->kind == OBJECT) return address_of(L, index) == c->bits;
+  if (c->kind >= NAME && c->kind <= OBJECT) return address_of(L, index) == c->bits;
   if (c->kind == INTEGER)
     return lua_isinteger(L, index) && (uint64_t)lua_tointeger(L, index) == c->bits;
   if (c->kind == BOOLEAN && !c->bits) return !lua_toboolean(L, index); /* an entry has no nil */
@@ -109,7 +109,7 @@ static void push_cell(lua_State *L, const cell *c) {
   if (c->kind == BOOLEAN) lua_pushboolean(L, (int)c->bits);
   if (c->kind == INTEGER) lua_pushinteger(L, (lua_Integer)c->bits);
   if (c->kind == FLOAT) lua_pushnumber(L, number);
-  if (c->kind >= STRING) lua_rawgeti(L, c->kind == STRING ? STRINGS : OBJECTS, c->index);
+  if (c->kind >= NAME) lua_rawgeti(L, is_plain(*c) ? STRINGS : OBJECTS, c->index);
 }
 
 /* Goes on with the traversal of a table, whose key follows it on the stack, while it yields these
@@ -165,7 +165,6 @@ static void grow_objects(lua_State *L, snapshot *s) {
 [[gnu::always_inline]] static inline cell keep_top(lua_State *L, snapshot *s) {
   cell c = cell_of(L, -1);
   if (c.kind == STRING) {
-    s->string_bytes += lua_rawlen(L, -1);
     lua_rawseti(L, STRINGS, c.index = ++s->string_count);
     return c;
   }
@@ -189,6 +188,20 @@ static cell keep(lua_State *L, snapshot *s, int index) {
   return keep_top(L, s);
 }
 
+static void drop(lua_State *L, int list, uint32_t index) {
+  lua_pushnil(L);
+  lua_rawseti(L, list, index);
+}
+
+/* Shortens the copy of a table, and lets Lua collect the strings of the entries from `end` on. */
+static void cut_copy(lua_State *L, const snapshot *s, object *table, uint32_t end) {
+  while (table->end > end) {
+    const entry *e = &s->entries[--table->end];
+    if (e->key.kind == STRING) drop(L, STRINGS, e->key.index);
+    if (e->value.kind == STRING) drop(L, STRINGS, e->value.index);
+  }
+}
+
 /* ---- Copying */
 
 /* The stack of `add`: its arguments, the lists, its options, and the table being copied. */
@@ -206,8 +219,11 @@ static cell keep_key(lua_State *L, walk *w) {
     return is_plain(key) ? key : keep(L, w->s, -1);
   }
   cell *known = &w->keys[address / 16 % KNOWN_KEYS];
-  if (known->bits != address) *known = keep(L, w->s, -1);
-  return *known;
+  if (known->bits == address) return *known;
+  cell key = keep(L, w->s, -1);
+  if (key.kind != STRING || lua_rawlen(L, -1) > MAX_NAME) return key;
+  key.kind = NAME;
+  return *known = key;
 }
 
 static void add_entry(lua_State *L, snapshot *s, entry e) {
@@ -223,23 +239,21 @@ static void add_entry(lua_State *L, snapshot *s, entry e) {
 /* A table that has changed since its last copy gets a new one at the end. */
 static void update_copy(lua_State *L, walk *w, uint32_t index) {
   snapshot *s = w->s;
-  uint32_t first = s->objects[index - 1].first, new_first = s->entry_count;
-  const entry *at = &s->entries[first];
+  object *table = &s->objects[index - 1];
+  const entry *at = &s->entries[table->first];
   lua_pushnil(L);
-  bool differs = find_difference(L, TABLE, &at, &s->entries[s->objects[index - 1].end]);
-  uint32_t end = (uint32_t)(at - s->entries);
-  if (differs) {
-    for (; first < end; first++) add_entry(L, s, s->entries[first]);
-    do {
-      cell value = keep_top(L, s), key = keep_key(L, w);
-      if (!is_plain(key)) s->has_object_key = true;
-      add_entry(L, s, (entry){key, value});
-    } while (lua_next(L, TABLE));
-    first = new_first;
-    end = s->entry_count;
-  }
-  s->objects[index - 1].first = first;
-  s->objects[index - 1].end = end;
+  bool has_entry = find_difference(L, TABLE, &at, &s->entries[table->end]);
+  cut_copy(L, s, table, (uint32_t)(at - s->entries));
+  if (!has_entry) return;
+  uint32_t first = s->entry_count;
+  for (uint32_t i = table->first; i < table->end; i++) add_entry(L, s, s->entries[i]);
+  do {
+    cell value = keep_top(L, s), key = keep_key(L, w);
+    if (!is_plain(key)) s->has_object_key = true;
+    add_entry(L, s, (entry){key, value});
+  } while (lua_next(L, TABLE));
+  s->objects[index - 1].first = first; /* the objects may have moved */
+  s->objects[index - 1].end = s->entry_count;
 }
 
 [[gnu::always_inline]] static inline void add_member(snapshot *s, const cell *value,
@@ -287,8 +301,10 @@ static int add(lua_State *L) {
   s->skipped = keep(L, s, SKIPPED).index;
   uint64_t unread = address_of(L, UNREAD);
   uint32_t at = s->member_count;
-  cell root = keep(L, s, VALUE), parent = keep(L, s, PARENT), key = keep(L, s, KEY);
-  add_member(s, &root, &parent, &key);
+  if (!is_plain(cell_of(L, VALUE))) {
+    cell root = keep(L, s, VALUE), parent = keep(L, s, PARENT), key = keep(L, s, KEY);
+    add_member(s, &root, &parent, &key);
+  }
   for (; at < s->member_count; at++, lua_pop(L, 1)) {
     uint32_t index = s->members[at].object;
     int type = lua_rawgeti(L, OBJECTS, index);
@@ -418,31 +434,34 @@ static void forget_members(lua_State *L, snapshot *s) {
     bool is_unused = !o->position && index != s->skipped;
     if (is_unused && o->value.kind != NIL) {
       o->value.kind = NIL;
-      lua_pushnil(L);
-      lua_rawseti(L, OBJECTS, index);
+      drop(L, OBJECTS, index);
     }
-    if (!o->position || s->members[o->position - 1].state != COPIED) o->end = o->first;
+    if (!o->position || s->members[o->position - 1].state != COPIED) cut_copy(L, s, o, o->first);
     o->position = 0;
   }
   s->member_count = 0;
 }
 
-/* snapshot:clear() prepares the next use. That begins afresh once outdated copies and strings take
- * as much memory as the others. */
+static void begin_afresh(lua_State *L, snapshot *s) {
+  lua_createtable(L, (int)s->member_count, 0);
+  lua_setiuservalue(L, SELF, STRING_LIST);
+  lua_createtable(L, (int)s->member_count, 0);
+  lua_setiuservalue(L, SELF, OBJECT_LIST);
+  memset(s->slots, 0, 2 * (size_t)s->object_room * sizeof *s->slots);
+  s->entry_count = s->object_count = s->member_count = s->string_count = s->skipped = 0;
+  s->fresh_count = 0;
+  s->has_object_key = false;
+}
+
+/* snapshot:clear() prepares the next use. That begins afresh once half of the copy is outdated. */
 static int clear(lua_State *L) {
   snapshot *s = begin_method(L);
-  size_t bytes =
-      s->entry_count * sizeof(entry) + s->object_count * sizeof(object) + s->string_bytes;
-  if (!s->fresh_bytes) s->fresh_bytes = bytes;
-  forget_members(L, s);
-  if (bytes <= 2 * s->fresh_bytes + SPARE_BYTES && !s->has_object_key) return 0;
-  memset(s->slots, 0, 2 * (size_t)s->object_room * sizeof *s->slots);
-  *s = (snapshot){.entries = s->entries,
-                  .objects = s->objects,
-                  .members = s->members,
-                  .slots = s->slots,
-                  .entry_room = s->entry_room,
-                  .object_room = s->object_room};
+  size_t count = (size_t)s->entry_count + s->object_count;
+  if (!s->fresh_count) s->fresh_count = count;
+  if (s->has_object_key || count > 2 * s->fresh_count + SPARE)
+    begin_afresh(L, s);
+  else
+    forget_members(L, s);
   return 0;
 }
 
@@ -451,12 +470,9 @@ static int snapshot_new(lua_State *L) {
   snapshot *s = lua_newuserdatauv(L, sizeof *s, SLOT_ARRAY);
   *s = (snapshot){.entry_room = LEAST_ROOM};
   luaL_setmetatable(L, SNAPSHOT);
-  for (int list = STRING_LIST; list <= OBJECT_LIST; list++) {
-    lua_newtable(L);
-    lua_setiuservalue(L, SELF, list);
-  }
   s->entries = replace_array(L, ENTRY_ARRAY, NULL, 0, LEAST_ROOM * sizeof(entry));
   grow_objects(L, s);
+  begin_afresh(L, s);
   return 1;
 }
 

@@ -100,42 +100,47 @@ local function play(seed)
   end
 end
 
--- Uses one snapshot for 200 values of a field, beside many records that stay.
-local function replace_often(make)
-  local state, snapshot = {}, core.snapshot_new()
-  for i = 1, 2000 do state[i] = { id = i } end
-  for round = 1, 200 do
-    state[1].value = make(round)
-    snapshot:add(state, false, false, { opaque = { [OPAQUE] = true }, closures = {} })
-    snapshot:clear()
-  end
-  collectgarbage()
-  return snapshot
+local function use(snapshot, state)
+  snapshot:add(state, false, false, { opaque = { [OPAQUE] = true }, closures = {} })
+  snapshot:clear()
 end
+
+local function heap_kb()
+  collectgarbage()
+  return collectgarbage "count"
+end
+
+local PAGE_KB = 256
+local function page(number) return ("x"):rep(1024):rep(PAGE_KB) .. number end
+
+-- The ways in which a record can hold a page.
+local HOLDERS = {
+  value = function(number) return { held = page(number) } end,
+  key = function(number) return { [page(number)] = true } end,
+  table = function(number) return { held = { page(number) } } end,
+  ["opaque table"] = function(number) return { held = setmetatable({ page(number) }, OPAQUE) } end,
+  ["table as a key"] = function(number) return { [{ page(number) }] = true } end,
+}
 
 describe("a snapshot that is used again", function()
   it("finds the places and changes that a plain copy finds", function()
     for seed = first_seed, first_seed + size(23, 400) do play(seed) end
   end)
 
-  it("keeps no object alive that it has stopped reaching", function()
-    local alive = setmetatable({}, { __mode = "v" })
-    local snapshot = replace_often(function(round)
-      alive[round] = setmetatable({}, OPAQUE)
-      return alive[round]
+  for name, holder in pairs(HOLDERS) do
+    it("does not keep a page that a record has held in a " .. name, function()
+      local state, snapshot = {}, core.snapshot_new()
+      for i = 1, 2000 do state[i] = { id = i } end
+      use(snapshot, state)
+      local before = heap_kb()
+      for i = 1, 40 do state[i] = holder(i) end
+      use(snapshot, state)
+      for i = 1, 40 do
+        if i % 2 == 0 then state[i] = false else state[i][next(state[i])] = nil end
+        use(snapshot, state)
+      end
+      assert.is_true(heap_kb() - before < 5 * PAGE_KB)
+      snapshot:clear()
     end)
-    local count = 0
-    for _ in pairs(alive) do count = count + 1 end
-    assert.equal(1, count)
-    snapshot:clear()
-  end)
-
-  it("keeps few outdated strings", function()
-    local page = ("x"):rep(1024):rep(256)
-    collectgarbage()
-    local before = collectgarbage "count"
-    local snapshot = replace_often(function(round) return page .. round end)
-    assert.is_true(collectgarbage "count" - before < 5000, "of 50,000 KB")
-    snapshot:clear()
-  end)
+  end
 end)
