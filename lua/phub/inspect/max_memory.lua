@@ -30,7 +30,8 @@ local function describe(row)
   return ("%s with %d MiB and %d unread messages"):format(who, (row.memory or 0) // MIB, row.mailbox)
 end
 
-local function log_largest()
+---@param lua_bytes integer
+local function log_largest(lua_bytes)
   local rows = require "phub.inspect.processes.list".rank(core.processes(), "memory", LOGGED_PROCESSES)
   local texts = {}
   for i, row in ipairs(rows) do
@@ -38,7 +39,7 @@ local function log_largest()
   end
   local text = "the node has exceeded its max_memory of %d MiB, and no child is to blame. Lua's data take %d MiB. " ..
     "The largest processes are %s"
-  core.log("error", text:format(max_memory.bytes // MIB, collectgarbage "count" // 1024, table.concat(texts, "; ")))
+  core.log("error", text:format(max_memory.bytes // MIB, lua_bytes // MIB, table.concat(texts, "; ")))
 end
 
 ---@param option? integer|false

@@ -140,7 +140,8 @@ static int judge(lua_State *L) {
   if ((double)heap(ctx) > LEAST_LIVE * (double)limit->bytes) lph_resting(ctx, L, crash_holder);
   if (limit->last != EXCEEDED || is_reported) return 0;
   lua_rawgetp(L, LUA_REGISTRYINDEX, &report_key);
-  (void)lph_spawn(ctx, L, 0);
+  lua_pushinteger(L, (lua_Integer)heap(ctx));
+  (void)lph_spawn(ctx, L, 1);
   return 0;
 }
 
@@ -229,7 +230,7 @@ static bool allows(lph_alloc_meter *meter, size_t growth) {
 
 /* ---- For Lua ---- */
 
-/* The record is not freed if blocks may still pass its meter. */
+/* The record is not freed if Lua may still call its meter. */
 void lph_memory_limit_end(lph_ctx *ctx) {
   lph_memory_limit *limit = ctx->memory_limit;
   if (limit && lph_alloc_meter_remove(ctx->main, &limit->meter)) free(limit);
@@ -237,7 +238,8 @@ void lph_memory_limit_end(lph_ctx *ctx) {
   ctx->memory_due = PH_NEVER;
 }
 
-/* limit_memory(bytes or false, report): `report` is spawned when no child is to blame */
+/* limit_memory(bytes or false, report): `report(Lua's bytes)` is spawned when no child is to blame
+ */
 static int limit_memory(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_memory_limit_end(ctx);

@@ -140,10 +140,10 @@ static bool charge(lph_alloc_meter *meter, size_t size) { /* false: the credit i
 }
 
 /* Lua 5.5 makes an external string of a long buffer, as in string.rep or io.read. Its collector
- * does not count that block, and frees it with the allocator that the state had at that time. */
+ * does not count that block, and frees it with the allocator that made it. */
 enum { HAS_EXTERNAL_STRINGS = LUA_VERSION_NUM >= 505 };
 
-static void *counted(lph_alloc_meter *meter, void *result, size_t had, size_t size) {
+static void *count_block(lph_alloc_meter *meter, void *result, size_t had, size_t size) {
   if (HAS_EXTERNAL_STRINGS && (result || !size)) meter->used += (ptrdiff_t)(size - had);
   return result;
 }
@@ -152,14 +152,14 @@ static void *counted(lph_alloc_meter *meter, void *result, size_t had, size_t si
 static void *allocate_metered(void *meter, void *block, size_t old, size_t size) {
   void *result = size && !charge(meter, size) ? out_of_credit(meter, block, old, size)
                                               : allocate(meter, block, old, size);
-  return counted(meter, result, block ? old : 0, size);
+  return count_block(meter, result, block ? old : 0, size);
 }
 
 static void *pass_metered(void *ud, void *block, size_t old, size_t size) {
   lph_alloc_meter *meter = ud;
   void *result = size && !charge(meter, size) ? out_of_credit(meter, block, old, size)
                                               : meter->allocate(meter->ud, block, old, size);
-  return counted(meter, result, block ? old : 0, size);
+  return count_block(meter, result, block ? old : 0, size);
 }
 
 static size_t collectors_count(lua_State *L) {

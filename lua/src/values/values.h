@@ -28,7 +28,7 @@ typedef struct lph_alloc_meter {
 void lph_alloc_meter_install(lua_State *L, lph_alloc_meter *meter);
 /* The bytes of the state's blocks. In a finalizer, it may be 0. */
 size_t lph_alloc_meter_used(lua_State *L, const lph_alloc_meter *meter);
-/* false: blocks may still pass the meter, so it must stay valid. It calls nothing. */
+/* false: Lua may still call the meter, so it must not be freed. `allows` is no longer called. */
 bool lph_alloc_meter_remove(lua_State *L, lph_alloc_meter *meter);
 
 /* value.c */
