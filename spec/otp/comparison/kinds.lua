@@ -27,7 +27,10 @@ local function exit_follows_request(d)
       if what == "ended" then return not is_last or reason ~= "shutdown" end
       return what == "terminate" and reason ~= "shutdown"
     end)
-    if next(callers) and exits then return true end
+    -- In the last step, an exit with `shutdown` differs from a stop by the supervisor only by its restart.
+    local quitter = step:match "^(%S+/%S+) exit shutdown$"
+    local is_restarted = quitter and has(d.only_phub, "starts", quitter)
+    if next(callers) and (exits or is_restarted) then return true end
     if step:find "^%S+ %a+_child" or step:find " stop %S*v%d+ " then callers[step:match "%S+"] = true end
     for caller in text:gmatch "(%S+)%.%d+ [%a_]+ %->" do callers[caller] = nil end
   end
