@@ -143,40 +143,6 @@ describe("keys that are tables", function()
     end
   end)
 
-  it("that are equal, with equal values, allow a step, call or cast in their loop", function()
-    local function loop(kind, ...)
-      local count = 0
-      for key in ... do
-        ACTIONS[kind]()
-        count = count + 1
-        key.turn = count
-      end
-      return count
-    end
-    local function set(third, value)
-      return { [{ { 1 } }] = { "a" }, [{ { 1 } }] = { "a" }, [{ { third } }] = { value }, [{ n = 2 }] = print }
-    end
-    local s <close> = stage.new({
-      idle = function() end,
-      pairs = function(_, kind, ...) return loop(kind, pairs(set(...))) end,
-      next = function(_, kind, ...)
-        local keys = set(...)
-        for key in pairs(keys) do
-          if key.n then keys[key] = nil end
-        end
-        return loop(kind, next, keys) + 1
-      end,
-    }, { rehearse = true })
-    for _, iterator in ipairs { "pairs", "next" } do
-      for kind in pairs(ACTIONS) do assert.equal(4, s:call("p", iterator, kind, 1, "a")) end
-    end
-    assert.equal(0, s:count "addresses tell")
-    for _, iterator in ipairs { "pairs", "next" } do
-      assert.is_true(select(2, s:call("p", iterator, "step", 2, "a")).rolled_back)
-      assert.is_true(select(2, s:call("p", iterator, "step", 1, "b")).rolled_back)
-    end
-  end)
-
   it("that only addresses tell apart may be looped over, and get a warning only if an action follows", function()
     local function sorted(set)
       local keys, at = keys_of(pairs(set)), 0

@@ -213,22 +213,12 @@ static bool is_ordered_by_address(const key *a, const key *b) {
   return a->len == b->len && memcmp(a->text, b->text, a->len) == 0;
 }
 
-/* Reports two keys of the table at index 1. The stack ends with the list of keys and the traversal.
- * False if later keys have to be reported too, because the order of these two does not matter. */
-static bool note_addresses(lua_State *L, ordering *o, const key *a, const key *b) {
-  if (!lph_is_journalled(o->ctx) || rule_of(L, o) == NOT_REPLAYED) return true;
-  int top = lua_gettop(L), list = top - 1;
-  bool is_next = o->keeps_digests;
-  luaL_checkstack(L, 5, NULL);
+/* `loop` is the absolute index of the traversal of `pairs`, or of the table of `next`. */
+static void note_addresses(lua_State *L, ordering *o, int loop) {
+  if (!lph_is_journalled(o->ctx) || rule_of(L, o) == NOT_REPLAYED) return;
   lua_rawgetp(L, LUA_REGISTRYINDEX, &note_key);
-  lua_pushvalue(L, is_next ? 1 : top);
-  lua_pushvalue(L, 1);
-  lua_rawgeti(L, list, a->place);
-  lua_rawgeti(L, list, b->place);
-  lua_call(L, 4, 1);
-  bool is_noted = lua_toboolean(L, -1);
-  lua_pop(L, 1);
-  return is_noted;
+  lua_pushvalue(L, loop);
+  lua_call(L, 1, 0);
 }
 
 /* ---- Traversals */
@@ -276,8 +266,10 @@ static traversal *push_traversal(lua_State *L, ordering *o) {
   }
   if (!is_sorted) qsort(t->keys, count, sizeof(key), compare);
   for (uint32_t i = 1; has_objects && i < count; i++) {
-    const key *a = &t->keys[i - 1], *b = &t->keys[i];
-    if (is_ordered_by_address(a, b) && note_addresses(L, o, a, b)) break;
+    if (!is_ordered_by_address(&t->keys[i - 1], &t->keys[i])) continue;
+    bool is_next = o->keeps_digests;
+    note_addresses(L, o, is_next ? 1 : lua_gettop(L));
+    break;
   }
   return t;
 }
@@ -367,17 +359,6 @@ static void forget_traversal(lph_ctx *ctx, lua_State *L) {
   lua_pop(L, 1);
 }
 
-/* Begins the traversal that the callback keeps for the source. [-0, +1] */
-static traversal *push_kept_traversal(lua_State *L, ordering *o) {
-  traversal *t = push_traversal(L, o);
-  lua_insert(L, -2);
-  lua_setiuservalue(L, -2, 1);
-  lua_pushvalue(L, SOURCE);
-  lua_pushvalue(L, -2);
-  lua_rawset(L, CURSORS);
-  return t;
-}
-
 static int first_key(lua_State *L, ordering *o) {
   enum { BEST = PREVIOUS, BEST_TEXT, KEY };
   key best = {0};
@@ -398,11 +379,7 @@ static int first_key(lua_State *L, ordering *o) {
   }
   lua_settop(L, BEST);
   if (!is_found) return 1;
-  if (is_by_address) { /* such keys are judged now, before the loop changes any of them */
-    push_cursors(o->ctx, L);
-    push_kept_traversal(L, o);
-    lua_settop(L, BEST);
-  }
+  if (is_by_address) note_addresses(L, o, SOURCE);
   lua_pushvalue(L, BEST);
   lua_rawget(L, SOURCE);
   return 2;
@@ -430,7 +407,12 @@ static int following_key(lua_State *L, ordering *o) {
   lua_rawget(L, CURSORS);
   traversal *t = lua_touserdata(L, -1);
   if (!t || !seek(t, &previous)) {
-    t = push_kept_traversal(L, o);
+    t = push_traversal(L, o);
+    lua_insert(L, -2);
+    lua_setiuservalue(L, -2, 1);
+    lua_pushvalue(L, SOURCE);
+    lua_pushvalue(L, -2);
+    lua_rawset(L, CURSORS);
     seek(t, &previous);
   }
   lua_getiuservalue(L, -1, 1);

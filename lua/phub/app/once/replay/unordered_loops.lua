@@ -20,26 +20,13 @@ local WEAK_KEYS = { __mode = "k" }
 ---@field threads table<userdata|table, thread>  by the traversal of `pairs`, or by the table of `next`
 ---@field place? string  of the latest loop, until a step or call has followed
 
----@return boolean
-local function is_equal(a, b)
-  if rawequal(a, b) then return true end
-  local packed = getmetatable(a) == getmetatable(b) and core.once_pack(a, "value")
-  return packed and core.equals_packed(b, packed) or false
-end
-
---- For lua/src/app/process/pairs.c, which has met two such keys.
+--- For lua/src/app/process/pairs.c, which has met such keys.
 ---@param loop userdata|table
----@param source table  that has the keys
----@param a any
----@param b any
----@return boolean  false if their order does not matter
-function unordered_loops.note(loop, source, a, b)
+function unordered_loops.note(loop)
   local run = core.once_instance(core.self()).run
-  if run.rules.equal_keys and is_equal(a, b) and is_equal(rawget(source, a), rawget(source, b)) then return false end
   run.unordered_loops = run.unordered_loops or { threads = setmetatable({}, WEAK_KEYS) }
   run.unordered_loops.threads[loop] = coroutine.running()
   run.unordered_loops.place = program.place()
-  return true
 end
 
 -- A generic `for` keeps its iterator and its table in two hidden locals, which end with the loop.
