@@ -1,6 +1,7 @@
 -- update_children when the new spec is bad, when nodes fail, and beside other requests.
 -- extra: many simulated faults
 local feeds = require "spec.support.feeds"
+local folders = require "spec.support.folders"
 local phub = require "phub"
 
 local on = feeds.on
@@ -64,6 +65,21 @@ describe("an update leaves a child that cannot hand its state over as it is,", f
 end)
 
 describe("an update", function()
+  after_each(folders.remove)
+
+  it("is acknowledged only when a slow disk has it", function()
+    local storage = folders.new()
+    local function configure() return { storage = storage } end
+    local cluster <close> = feeds.cluster(configure, { nodes = 1, delays = { sync = 3000 } })
+    on(cluster[1], "start_all", 1)
+    assert(on(cluster[1], "set_version", "f1", 2))
+    cluster[1]:kill()
+    cluster[1]:start()
+    cluster:sleep(20000)
+    assert.equal(2, on(cluster[1], "call", "f1").version)
+    assert.equal("timeout", select(2, on(cluster[1], "set_version", "f1", 3, { timeout = 1000 })).code)
+  end)
+
   it("is undone before a state that the new instances refuse is dropped", function()
     local cluster <close> = feeds.cluster()
     on(cluster[1], "start_all", 1)

@@ -139,14 +139,15 @@ end
 
 --- As a start, an update is acknowledged only when a second node and this node's directory have it.
 ---@param job phub.update.job
+---@param deadline number
 ---@return phub.error?
-local function secure(job)
+local function secure(job, deadline)
   local mark, err = core.secure_updates(job.hub)
-  local deadline = core.now() + ANSWER_MS -- the child runs, so a slow disk or member is no reason to fail
-  while not err and core.now() < deadline do
+  while not err do
     local is_secure
     is_secure, err = core.are_updates_secure(job.hub, mark)
-    if is_secure then break end
+    if is_secure or err then break end
+    if core.now() >= deadline then return core.error("timeout", "the child's change has not been stored in time") end
     core.sleep(1)
   end
   return err
@@ -162,7 +163,9 @@ local function converge(job)
     local is_done, reason
     local err = existence.await(job.hub, job.to.spec.id, deadline)
     if not err then is_done, reason, err = advance(job) end
-    if is_done and updater.is_listed(job.hub, job.to) then return secure(job) end
+    if is_done and updater.is_listed(job.hub, job.to) then
+      return secure(job, math.max(deadline, core.now() + ANSWER_MS))
+    end
     last_reason = reason or last_reason
     -- While this node was stalled, another one may have finished the job, which must not be undone for lack of time.
     local now = core.now()
