@@ -162,7 +162,8 @@ describe("the gateway's lists", function()
     for where, expected in pairs {
       ['{"owner": null}'] = 400, ['{"done": true, "owner": null}'] = 400,
       ['{"rank": {"from": 1, "below": null}}'] = 400,
-      ['[["owner", "=", "ann"]]'] = 400, ["{}"] = 200, ["null"] = 200, ['{"rank": {}}'] = 200,
+      ['[["owner", "=", "ann"]]'] = 400, ["{}"] = 200, ["null"] = 400,
+      ['{"rank": {}}'] = 400, ['{"rank": []}'] = 400,
     } do
       assert.equal(expected, (node:post("/_find/note", ('{"where": %s}'):format(where))), where)
     end

@@ -18,7 +18,7 @@ local lists = {}
 
 local UNREADABLE = "the list cannot be read at the moment"
 local PAGING = "after: string?, limit: integer?"
-local HAS_NULL = "where has a null; to go without a condition, leave it out"
+local HAS_GAP = "where has a null or an empty range; to go without a condition, leave it out"
 
 --- The parameters of a list, followed by those for paging.
 ---@param list phub.find.list
@@ -171,6 +171,19 @@ local function has_null(value)
   return core.json_nulls(value) ~= nil
 end
 
+--- True if a missing value would widen the query.
+---@param wanted table  decoded from JSON
+---@return boolean
+local function has_gap(wanted)
+  for _, member in ipairs(core.json_nulls(wanted) or {}) do
+    if member == "where" then return true end
+  end
+  for _, condition in next, type(wanted.where) == "table" and wanted.where or {} do
+    if type(condition) == "table" and next(condition) == nil then return true end
+  end
+  return has_null(wanted.where)
+end
+
 ---@param request phub.gateway.request
 ---@param config phub.gateway.config
 ---@param type_name string
@@ -182,7 +195,7 @@ function lists.find(request, config, type_name)
   request.type_label = def.name
   local wanted, problem = input.object(request.body)
   if not wanted then return response.bad_request(assert(problem)) end
-  if has_null(wanted.where) then return response.bad_request(HAS_NULL) end
+  if has_gap(wanted) then return response.bad_request(HAS_GAP) end
   return respond(request.lease, core.now() + config.timeout, def, wanted, true)
 end
 
