@@ -36,7 +36,6 @@ function questions.hubs()
     core.backup_seal_stalled(hub)
     local status = core.backup_status(hub)
     if status then
-      status.stages_bodies = true
       status.writes_several = true
       status.marks_restores = true
       status.shares_snapshots = true
