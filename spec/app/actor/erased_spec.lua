@@ -65,6 +65,16 @@ local function begin_unlisted(task)
   _G.assert(core.hub_call("actors", "customer:ann", message))
 end
 
+-- Each later task is listed, but only one item is left of it, as after the loss of the task and its map.
+local function start_only_items()
+  local jobs = require "phub.app.actor.tasks.jobs"
+  local start = jobs.start
+  function jobs.start(_, job)
+    job.map, job.index = "_map:lost", 1
+    start("lost.1", job)
+  end
+end
+
 local function move_often(count)
   local calls = {}
   for i = 1, count do calls[i] = require "phub.app.find.task".spawn(call, MARK .. i, "move", MARK) end
@@ -288,6 +298,21 @@ for kind, new_storage in pairs(STORAGES) do
       for number = 1, 3 do cluster[number]:start() end
       cluster:sleep(90000)
       assert.same({}, node:run(hidden_actors.describe))
+    end)
+
+    it("is not needed to end the items of a lost task either", function()
+      node:run(call, nil, "begin", "wait_in_map")
+      cluster:sleep(3000)
+      local living = node:run(hidden_actors.ids)
+      for number = 1, 3 do cluster[number]:run(start_only_items) end
+      node:run(call, nil, "begin", "wait")
+      cluster:sleep(3000)
+      assert.equal(#living + 1, #node:run(hidden_actors.ids))
+      for number = 1, 3 do
+        cluster[number]:run(function() require "phub.inspect.verification".here("actors", false, true) end)
+      end
+      cluster:sleep(30000)
+      assert.same(living, node:run(hidden_actors.ids))
     end)
 
     it("spares the tasks and items of a later life on a node that learns of it late", function()

@@ -386,10 +386,10 @@ end
 
 local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = reminders.needs,
   abandon = function(self) return abandon(self) end, abandon_run = abandon, abandon_cause = abandon_cause,
-  cancel = cancels.accept }
+  cancel = cancels.accept, is_empty = cancels.is_empty }
 
 --- Answers a question about a child on this node.
----@param question "probe"|"revoke"|"needs"|"abandon"|"abandon_run"|"abandon_cause"|"cancel"|"is_unneeded"  the last one is about a child on any node
+---@param question "probe"|"revoke"|"needs"|"abandon"|"abandon_run"|"abandon_cause"|"cancel"|"is_empty"|"is_unneeded"  the last one is about a child on any node
 ---@param hub string
 ---@param id string
 ---@param call string  a message id, the key of a cause, the id of a run, or the cause of a cancel

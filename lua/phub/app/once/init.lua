@@ -242,6 +242,7 @@ once.running = control.running
 once.stuck = control.stuck
 once.tasks = control.tasks
 once.erase_unlisted_tasks = control.erase_unlisted_tasks
+once.is_gone = cancels.is_gone
 once.check_erasure = cancels.check_erasure
 once.is_owner_erased = cancels.is_owner_erased
 once.cancel_unlisted_tasks = control.cancel_unlisted_tasks

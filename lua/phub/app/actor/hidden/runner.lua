@@ -162,11 +162,14 @@ local function describe_task(instance)
   return job and { owner = jobs.owner_id(job), name = job.name, index = job.index }
 end
 
+--- An owner's cancel reaches an item only through its task.
 ---@return boolean?  nil: the owner has not answered
 local function is_orphan(instance)
   local job = instance.data and instance.data.job
   if not job then return false end
-  return owner.is_unlisted(job, PROBE_MS)
+  local is_unlisted = owner.is_unlisted(job, PROBE_MS)
+  if is_unlisted ~= false or not job.map then return is_unlisted end
+  return once.is_gone(registry.HUB, jobs.child_id(job.type, job.task))
 end
 
 --- Declares the hidden type that runs the tasks of a program's type.

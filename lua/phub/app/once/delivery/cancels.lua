@@ -7,6 +7,7 @@ local core = require "phub.app.core"
 local entries = require "phub.app.once.replay.entries"
 local instances = require "phub.app.once.base.instance"
 local journal = require "phub.app.once.replay.journal"
+local release = require "phub.internal.release"
 local values = require "phub.app.once.base.values"
 
 local cancels = {}
@@ -83,6 +84,18 @@ function cancels.unsent(self)
   return ids
 end
 
+--- True if it is certain that no such child has a state.
+---@param hub string
+---@param id string
+---@return boolean
+function cancels.is_gone(hub, id)
+  local runs, err = core.child_await(hub, id, ASK_MS)
+  if not runs then return err.code == "no_child" end
+  if release.expects_members_before(hub, release.V0_11) then return false end -- which lack this question
+  local pid = core.get_pid(hub, id)
+  return pid ~= nil and ask.some({ pid.node }, { "once", "is_empty", hub, id }, ASK_MS)[pid.node] == true
+end
+
 --- Cancels a task unless its owner lists it. Waits until the task has saved that.
 --- In an erasure, an item first waits for its map's cancel. The erasure is repeated if the node crashes meanwhile.
 --- Other cancels are not repeated, so they do not wait.
@@ -143,6 +156,12 @@ function cancels.count_fenced_call()
   if run.fenced_calls ~= FENCED_CALLS or run.rehearses then return end
   self:log("warn", "was cancelled, but keeps calling its owner: let the error `cancelled` end the task, " ..
     "or end it with phub abandon")
+end
+
+---@param self phub.once.instance
+---@return boolean
+function cancels.is_empty(self)
+  return self.phase ~= "starting" and (self.ended ~= nil or self.host.is_empty(self.state))
 end
 
 --- True for a task that keeps running into the fence.
@@ -212,7 +231,7 @@ end
 ---@return "saved"|"empty"|false  false: the sender has to try again
 function cancels.accept(self, cause)
   if self.phase == "starting" then return false end
-  if self.ended or self.host.is_empty(self.state) then return self:checkpoint() and "empty" end
+  if cancels.is_empty(self) then return self:checkpoint() and "empty" end
   local message = self.host.cancel_message
   if message and cause and not mark(self, cause) then return false end
   if message then return core.server_call(self.pid, message, ASK_MS) ~= nil and "saved" end
