@@ -238,8 +238,8 @@ void lph_memory_limit_end(lph_ctx *ctx) {
   ctx->memory_due = PH_NEVER;
 }
 
-/* limit_memory(bytes or false, report): `report(Lua's bytes)` is spawned when no child is to blame
- */
+/* limit_memory(bytes or false, report): `report` is spawned when no child is to blame.
+ * It gets the size of Lua's data in bytes. */
 static int limit_memory(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_memory_limit_end(ctx);

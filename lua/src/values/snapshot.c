@@ -86,7 +86,7 @@ static bool is_plain(cell c) {
   if (c->kind >= NAME && c->kind <= OBJECT) return address_of(L, index) == c->bits;
   if (c->kind == INTEGER)
     return lua_isinteger(L, index) && (uint64_t)lua_tointeger(L, index) == c->bits;
-  if (c->kind == BOOLEAN && !c->bits) return !lua_toboolean(L, index); /* an entry has no nil */
+  if (c->kind == BOOLEAN && !c->bits) return !lua_toboolean(L, index); /* no key or value is nil */
   cell now = cell_of(L, index);
   return now.kind == c->kind && now.bits == c->bits;
 }
@@ -112,8 +112,9 @@ static void push_cell(lua_State *L, const cell *c) {
   if (c->kind >= NAME) lua_rawgeti(L, is_plain(*c) ? STRINGS : OBJECTS, c->index);
 }
 
-/* Goes on with the traversal of a table, whose key follows it on the stack, while it yields these
- * entries. Returns true at one that differs, which stays there, and false at the table's end. */
+/* Compares a table with the entries from *at on, in the order of lua_next. The stack ends with the
+ * table and its previous key. At a difference, it leaves the key and value there, and returns true.
+ * At the table's end, it returns false. */
 [[gnu::always_inline]] static inline bool find_difference(lua_State *L, int table, const entry **at,
                                                           const entry *end) {
   for (; lua_next(L, table); lua_pop(L, 1), ++*at) {
@@ -427,7 +428,8 @@ static int get_member(lua_State *L) {
   return 1;
 }
 
-/* Keeps the members' copies, and lets Lua collect the other objects. */
+/* Keeps the copies of the tables that the last use has reached, and
+ * lets Lua collect the other objects. */
 static void forget_members(lua_State *L, snapshot *s) {
   for (uint32_t index = 1; index <= s->object_count; index++) {
     object *o = &s->objects[index - 1];
@@ -453,7 +455,8 @@ static void begin_afresh(lua_State *L, snapshot *s) {
   s->has_object_key = false;
 }
 
-/* snapshot:clear() prepares the next use. That begins afresh once half of the copy is outdated. */
+/* snapshot:clear() prepares the next use. It drops all copies once they have grown to twice
+ * their first size, or if a key is an object, which forget_members would drop too early. */
 static int clear(lua_State *L) {
   snapshot *s = begin_method(L);
   size_t count = (size_t)s->entry_count + s->object_count;

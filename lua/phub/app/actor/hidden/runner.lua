@@ -162,7 +162,7 @@ local function describe_task(instance)
   return job and { owner = jobs.owner_id(job), name = job.name, index = job.index }
 end
 
---- An owner's cancel reaches an item only through its task.
+--- True if the owner cannot cancel this job: it does not list the task, or this is an item whose task is gone.
 ---@return boolean?  nil: the owner has not answered
 local function is_orphan(instance)
   local job = instance.data and instance.data.job

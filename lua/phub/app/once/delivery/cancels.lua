@@ -91,12 +91,12 @@ end
 function cancels.is_gone(hub, id)
   local runs, err = core.child_await(hub, id, ASK_MS)
   if not runs then return err.code == "no_child" end
-  if release.expects_members_before(hub, release.V0_11) then return false end -- which lack this question
+  if release.expects_members_before(hub, release.V0_11) then return false end -- 0.10.0 does not know is_empty
   local pid = core.get_pid(hub, id)
   return pid ~= nil and ask.some({ pid.node }, { "once", "is_empty", hub, id }, ASK_MS)[pid.node] == true
 end
 
---- Cancels a task unless its owner lists it. Waits until the task has saved that.
+--- Cancels a task or item that its owner cannot cancel. Waits until the task has saved that.
 --- In an erasure, an item first waits for its map's cancel. The erasure is repeated if the node crashes meanwhile.
 --- Other cancels are not repeated, so they do not wait.
 ---@param self phub.once.instance  of the task, which may move meanwhile
