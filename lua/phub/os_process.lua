@@ -105,14 +105,17 @@ end
 -- ---- Output ------------------------------------------------------------------------------------
 
 local LONGEST = 64 * 1024 -- bytes of a line; a longer one is passed on in parts
+local TURN = 100 -- lines after which other processes run, since this code is not preempted
 
 -- Calls fn with each line of what comes in pieces, none longer than LONGEST; `nil`: the end has come.
 local function by_lines(fn)
   local parts, size = {}, 0 -- of the line that has not ended yet
+  local passed = 0
   local function pass()
     local line = table.concat(parts)
-    parts, size = {}, 0
+    parts, size, passed = {}, 0, passed + 1
     fn(line)
+    if passed % TURN == 0 then process.yield() end
   end
   local function add(part)
     if size + #part > LONGEST then pass() end

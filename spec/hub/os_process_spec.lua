@@ -321,6 +321,23 @@ describe("phub.os_process", function()
     assert.same({ code = 0 }, p:wait(), p.errors)
   end)
 
+  it("lets other processes run within a piece of output that has many lines", function()
+    local p = os_process.lua [[
+      local phub, core = require "phub", require "phub.core"
+      local lines = 0
+      function core.log() lines = lines + 1 end
+      phub.run(function()
+        local pid = assert(phub.os_process.start_link { id = "a", cmd = { "yes", "" }, env = { LD_PRELOAD = false } })
+        repeat
+          local before = lines
+          phub.process.yield()
+          assert(lines - before <= 1000, ("%d lines in one turn"):format(lines - before))
+        until lines > 50000
+        assert(phub.gen_server.stop(pid))
+      end)]]
+    assert.same({ code = 0 }, p:wait(), p.errors)
+  end)
+
   it("logs once that the child for its output cannot be reached", function()
     local p = os_process.lua [[
       local phub = require "phub"
