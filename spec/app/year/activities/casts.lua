@@ -33,7 +33,10 @@ local function check_series(event, id, account)
   end)
 end
 
-local function post(path) return require "phub.app.testing.gateway".answer { method = "POST", path = path }.status end
+local function post(path)
+  local response = require "phub.app.testing.gateway".answer { method = "POST", path = path }
+  return response.status, response.status == 503 and response.json.error.code
+end
 
 ---@type year.entry[]
 return {
@@ -84,8 +87,9 @@ return {
       local host, began = event.site.hosts[node], event:now()
       local ends = host.ends
       event.life.has_route_casts = true
-      local status = event:request(node, post, ("/series/%s/%d"):format(id, given.account))
-      if not status then return end
+      local status, code = event:request(node, post, ("/series/%s/%d"):format(id, given.account))
+      local is_refused_by_stop = code == "not_alive" and host.state == "stopping"
+      if not status or is_refused_by_stop then return end
       event:check(status == 200, "progress: the route of %s has answered %d", id, status)
       local function is_promised() return host.ends == ends and event:now() < began + GIVES_UP_MS end
       local function is_settled() return event.life.service:has_done(id .. " cast") or not is_promised() end
