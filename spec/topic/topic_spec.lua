@@ -155,7 +155,8 @@ describe("a topic", function()
       process.send(me, "all")
     end
     for _, limit in ipairs { 10, 1000 } do
-      process.spawn(listen, limit)
+      -- A stall of the machine can use up a time slice, and a preempted subscriber counts as slow.
+      process.spawn(function() process.undisturbed(listen, limit) end)
       process.receive()
     end
     for i = 1, count do topic.publish("room", i) end
