@@ -1,4 +1,5 @@
 -- slow: runs tsc and lua-language-server
+-- timeout: 600
 -- `phub types`, judged by the real checkers: they must report the lines that are marked as wrong, and no others.
 local checkers = require "spec.app.support.checkers"
 local folders = require "spec.support.folders"
