@@ -53,6 +53,12 @@ function Event:with_actor(id)
   return setmetatable({ actors = actors }, { __index = self, __newindex = self })
 end
 
+--- The event for a request that may wait behind methods of its actor that sleep for so many ms.
+---@return year.event
+function Event:behind_sleeps(ms)
+  return setmetatable({ patience = function() return self:patience() + ms end }, { __index = self, __newindex = self })
+end
+
 -- ---- Threads
 
 function Event:now() return self.site:now() end

@@ -76,9 +76,10 @@ end
 local function run_job(event, name, form, task)
   local edit, id = edit_of(event.settings, task), "job:" .. name
   local job = { began = event.site.FIRST_TIME + event:now() }
-  if not event:call(id, name, "begin", form .. task) then return end
   local schedule = edited_tasks.schedule(edit.marked)
   local ms = schedule[#schedule].at
+  -- If the first reply is lost, the task may already have called a method that sleeps.
+  if not event:behind_sleeps(ms):call(id, name, "begin", form .. task) then return end
   work.await_final_code(event, ms)
   job.times = await_result(event, id, ms)
   job.effects = event.life.service.job_effects[name] or {}
