@@ -93,8 +93,11 @@ return {
       event:check(status == 200, "progress: the route of %s has answered %d", id, status)
       local function is_promised() return host.ends == ends and event:now() < began + GIVES_UP_MS end
       local function is_settled() return event.life.service:has_done(id .. " cast") or not is_promised() end
-      while not is_settled() and event.faults:affected()[node] do event:await_change() end
-      event:expect("the casts of " .. id, 0, is_settled)
+      local function is_held() return event.faults:affected()[node] end -- only that node has the casts
+      while not is_settled() do
+        event:expect("the casts of " .. id, 0, function() return is_settled() or is_held() end)
+        if not is_settled() then event:await_change() end
+      end
       if is_promised() then check_series(event, id, given.account) end
     end,
   },
