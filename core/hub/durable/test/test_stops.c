@@ -117,7 +117,7 @@ static void stop_while_claimant_is_paused(uint64_t seed, const char *quorum, int
   hs_ms(s, 100);
   hs_cut_way(s, 2, 0, true);
   assert_int_equal(hs_start(s, 0, &start, 0, IDS, "ok", "permanent"), 0);
-  hs_ms(s, 3);
+  hs_ms(s, seed % 4);
   hs_pause(s, 2, true);
   hs_op_wait(s, &start, PATIENCE_MS);
   hs_op_end(&start);
@@ -126,7 +126,7 @@ static void stop_while_claimant_is_paused(uint64_t seed, const char *quorum, int
     hs_start_all(s, 0, 0, IDS, "ok");
     hs_stop_all(s, 0, 0, IDS);
   }
-  hs_ms(s, 100 * seed);
+  hs_ms(s, 200 * seed); /* up to two heartbeat timeouts */
   hs_cut_way(s, 2, 0, false);
   hs_pause(s, 2, false);
   hs_ms(s, PATIENCE_MS);
