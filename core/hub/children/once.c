@@ -284,16 +284,8 @@ bool ph_child_begin_step(ph_child *c, ph_key name) {
   return true;
 }
 
-/* The instance needs a new claim, which has to wait until another holder has gone. That holder
- * starts only when this one has gone. */
-static bool yields_to_rival(const ph_hub *h, const ph_row *r) {
-  bool awaits_claim = ph__is_claiming_for(r->reg) && !ph__is_claiming(r->reg);
-  return awaits_claim && ph__has_rival(h, r);
-}
-
 /* A restart on request does not wait, and neither does an instance that cannot commit any more. */
 static bool can_commit(const ph_hub *h, const ph_child *c) {
-  if (yields_to_rival(h, c->row)) return false;
   return !ph__is_over(c) && ph_child_has_register(c) && !ph__partitioned(&h->self);
 }
 

@@ -32,14 +32,26 @@ local function add_to_all()
   end
 end
 
+-- Only the specs of plain hubs have this option.
+local function remove_shutdown_limit()
+  local calls = require "phub.app.actor.calls"
+  local spec_of = calls.spec
+  function calls.spec(...)
+    local spec = spec_of(...)
+    spec.shutdown = "infinity"
+    return spec
+  end
+end
+
 describe("an actor whose node returns from a pause", function()
   after_each(folders.remove)
 
   for seed = 1, SEEDS do
-    it("answers again, with seed " .. seed, function()
+    local setup = seed % 2 == 0 and remove_shutdown_limit or nil
+    it(("answers again, with seed %d and %s shutdown limit"):format(seed, setup and "no" or "a"), function()
       local file = folders.new() .. "/clerk.lua"
       folders.write(file, APP)
-      local cluster <close> = testing.cluster { seed = seed, actors = { file },
+      local cluster <close> = testing.cluster { seed = seed, actors = { file }, setup = setup,
         node = { heartbeat_timeout = 2000 }, delays = { sync = seed % 3 * 0.5 } }
       cluster[2]:run(keep_calling, "wait")
       cluster:sleep(550)
