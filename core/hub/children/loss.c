@@ -21,11 +21,14 @@ static const char *describe(const ph_child *c) {
   return is_duplicate ? "loses the state that it had here" : "loses its state";
 }
 
-static void report(ph_hub *h, const ph_child *c, const char *why) {
-  ph__move_log(c, PH_LOG_WARN, describe(c), why);
-  if (ph__is_standby(c)) return; /* the active replica has the child's state */
+static void count(ph_hub *h, const ph_child *c) {
   h->stats.lost_handovers++;
   ph__drains_add_loss(h, c->row);
+}
+
+static void report(ph_hub *h, const ph_child *c, const char *why) {
+  ph__move_log(c, PH_LOG_WARN, describe(c), why);
+  if (!ph__is_standby(c)) count(h, c); /* or else the active replica has the child's state */
 }
 
 /* Nobody expects the processes of the last node to outlast it. */
@@ -47,7 +50,12 @@ void ph_hub_state_refused(const ph_proc *p, const ph_msg *alter) {
   if (!c || c->blank) return; /* the move still has the state */
   ph_hub *h = c->hub;
   bool was_standby = !alter->ref;
-  report(h, c, was_standby ? "its standby cannot take it over" : "it cannot take it over");
+  if (was_standby) { /* the state was the active replica's, even if this one is moving by now */
+    ph__move_log(c, PH_LOG_WARN, "loses its state", "its standby cannot take it over");
+    count(h, c);
+  } else {
+    report(h, c, "it cannot take it over");
+  }
   if (c->extra && c->row->live && !ph__is_outdated(c))
     c->extra->refused_clock = c->row->live->clock;
   ph_moving notice = {.id = c->row->id, .id_len = c->row->id_len, .num = ph__child_num(c)};
