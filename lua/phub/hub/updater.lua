@@ -183,13 +183,13 @@ local function converge(job)
   end
 end
 
---- Returns true if the child has its old version again, and runs if it did before.
+--- Ends when the child has its old version again, and runs if it did before.
 ---@param job phub.update.job
----@return boolean
+---@return phub.error?
 local function undo(job)
   local ms = math.max(job.ms, UNDO_MS)
   local goal = job.was_down and "changed" or job.goal
-  return not converge { hub = job.hub, from = job.to, to = job.from, ms = ms, goal = goal, was_down = job.was_down }
+  return converge { hub = job.hub, from = job.to, to = job.from, ms = ms, goal = goal, was_down = job.was_down }
 end
 
 ---@param job phub.update.job
@@ -199,7 +199,9 @@ local function perform(job)
   if not err then return nil end
   local may_have_changed = err.code == "timeout" or err.code == "start_failed"
   if may_have_changed and not selection.is_same(job.from, job.to) then
-    err.restored = undo(job)
+    local failure = undo(job)
+    if failure and updater.IS_TRANSIENT[failure.code] then return failure end -- the caller asks another node
+    err.restored = not failure
   else
     err.restored = updater.is_listed(job.hub, job.from)
   end
