@@ -73,13 +73,31 @@ local function has_followed(event, job, operations)
   return edited_tasks.names_of(job.effects) == edited_tasks.names_of(edited_tasks.schedule(operations))
 end
 
+-- If the reply to `begin` is lost, its repetition may wait behind methods that the task has called.
+local function sleeps_of_methods(operations)
+  local ms = 0
+  for _, operation in ipairs(operations) do
+    if operation.place == "owner" or operation.place == "cast" then ms = ms + (operation.ms or 0) end
+  end
+  return ms
+end
+
+-- False if the key has expired before a reply. The job must then still answer a call without a key.
+local function begin_job(event, id, key, task)
+  if event:call(id, key, "begin", task) then return true end
+  event:persist(id .. " wait", function(node)
+    local _, err = event:try(node, id, nil, "wait")
+    return not err, err
+  end)
+  return false
+end
+
 local function run_job(event, name, form, task)
   local edit, id = edit_of(event.settings, task), "job:" .. name
   local job = { began = event.site.FIRST_TIME + event:now() }
+  if not begin_job(event:behind_sleeps(sleeps_of_methods(edit.marked)), id, name, form .. task) then return end
   local schedule = edited_tasks.schedule(edit.marked)
   local ms = schedule[#schedule].at
-  -- If the first reply is lost, the task may already have called a method that sleeps.
-  if not event:behind_sleeps(ms):call(id, name, "begin", form .. task) then return end
   work.await_final_code(event, ms)
   job.times = await_result(event, id, ms)
   job.effects = event.life.service.job_effects[name] or {}
