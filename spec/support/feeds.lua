@@ -26,6 +26,7 @@ function server.handle_call(state, request)
   if request.stays ~= nil then process.stay(request.stays) end
   if request.withholds ~= nil then state.withholds = request.withholds end
   if request.ms then process.sleep(request.ms) end
+  if request.stays_afterwards then process.stay(true) end
   state.count = state.count + (request.items or 0)
   return { count = state.count, version = state.version, node = phub.node.self() }
 end

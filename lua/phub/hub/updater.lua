@@ -221,12 +221,13 @@ function updater.has_rival(job)
 end
 
 --- A child that fails to start goes from node to node, away from the one that is about to undo its update.
+--- That one may be leaving the hub, so all connected nodes are asked.
 ---@param job phub.update.job
 ---@return boolean
 local function has_distant_rival(job)
   local _, is_up = updater.holders(job.hub, job.to.spec.id)
   if is_up then return false end
-  for _, has_rival in pairs((ask.some(core.nodes(job.hub) or {}, { "update_rival", job }, ANSWER_MS))) do
+  for _, has_rival in pairs((ask.some(core.node_list(), { "update_rival", job }, ANSWER_MS))) do
     if has_rival then return true end
   end
   return false
