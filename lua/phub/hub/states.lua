@@ -211,9 +211,15 @@ end
 
 ask.handle("state_here", function(_, hub_id, id, ms, extent) return core.state_read(hub_id, id, ms, extent) end)
 
+-- A node reads a database itself, unless it has lost it. Its calls then still reach the children that are awake.
+local function may_ask_holder(hub_id)
+  if rows.exist(hub_id) then return core.is_partitioned(hub_id) end
+  return not core.is_partitioned(hub_id)
+end
+
 -- Returns nothing unless a holder is known.
 local function read_from_holder(hub_id, id, ms, extent)
-  if rows.exist(hub_id) or core.is_partitioned(hub_id) then return nil end
+  if not may_ask_holder(hub_id) then return nil end
   local holder = core.child_holder(hub_id, id, 1)
   if not holder then return nil end
   if holder == core.node_self() then return core.state_read(hub_id, id, ms, extent) end
