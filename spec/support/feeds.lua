@@ -31,6 +31,8 @@ function server.handle_call(state, request)
   return { count = state.count, version = state.version, node = phub.node.self() }
 end
 
+function server.handle_cast(state, request) server.handle_call(state, request) end
+
 function server.prepare_handover_state(state)
   assert(not state.withholds, "not now")
   return state.count
