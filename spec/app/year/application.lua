@@ -62,6 +62,19 @@ local function declare_account(settings)
   return Account
 end
 
+-- One file stands for the database's record of fields. As there, a node's write must keep the lines of the others.
+local function share_field_record(directory)
+  local field_record = require "phub.app.actor.base.field_record"
+  local file = field_record.in_directory(directory)
+  local function write(lines)
+    local all = file.read()
+    for line in pairs(lines) do all[line] = true end
+    return file.write(all)
+  end
+  function field_record.in_directory() return { read = file.read, write = write } end
+  require "phub.app.actor.base.hub".simulated_directory = directory
+end
+
 ---@param settings year.settings
 ---@param code year.code
 ---@param directory string
@@ -75,7 +88,7 @@ function application.serve(settings, code, directory)
   segments.least_keys = settings.segment_keys
   core.set_cache_threshold(settings.cache_bytes)
   local storage = settings.storage == "postgresql" and "postgresql://app@database.test/year" or directory
-  require "phub.app.actor.base.hub".simulated_directory = directory:match "^(.*)/" -- for the record of fields
+  if settings.storage == "postgresql" then share_field_record(directory:match "^(.*)/") end
   local ok, err = pcall(actor.start, { cluster_size = settings.nodes, storage = storage })
   if not ok then return nil, err end
   return true
