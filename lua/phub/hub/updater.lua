@@ -199,7 +199,7 @@ local function perform(job)
   if not err then return nil end
   local may_have_changed = err.code == "timeout" or err.code == "start_failed"
   if may_have_changed and not selection.is_same(job.from, job.to) then
-    local failure = undo(job)
+    local failure = undo(job) --[[@as phub.update_error?]]
     if failure and updater.IS_TRANSIENT[failure.code] then return failure end -- the caller asks another node
     err.restored = not failure
   else
