@@ -263,6 +263,23 @@ function departures.part(migration, ids, timeout)
   return ending, late
 end
 
+-- Ends only the present starts. A stop by id would also drop the messages that wait for a later child of that id.
+---@param hub phub.hub
+---@param ids string[]
+---@return boolean is_requested
+local function stop_starts(hub, ids)
+  local listed, starts = {}, {}
+  for _, id in ipairs(ids) do
+    local start = core.spec_version(hub, id)
+    if start then
+      table.insert(listed, id)
+      table.insert(starts, start)
+    end
+  end
+  local binding = setmetatable({ starts = starts }, core.once_envelope)
+  return listed[1] ~= nil and core.stop_children(hub, listed, { journal = binding }) ~= nil
+end
+
 -- Settles what the method has left half done. It cannot wait, since the method's process may have been killed.
 ---@param migration phub.migration_under_way
 ---@param ids string[]
@@ -276,7 +293,7 @@ local function finish(migration, ids)
   end
   migration.parted = {}
   local means_stop = migration.has_returned and not migration.has_unreadable_start
-  if parted[1] and means_stop and core.stop_children(hub, parted) then return end -- a node that leaves can stop nothing
+  if means_stop and stop_starts(hub, parted) then return end -- a node that leaves can stop nothing
   for _, id in ipairs(parted) do core.move_child(hub, id) end
 end
 
