@@ -8,14 +8,22 @@ local CHILDREN = 24
 local function setup(steps, quorum)
   local distributor, process = phub.distributor, phub.process
   local redist = distributor.children_redist_init
-  local tally = { calls = 0, offered = 0, results = {} }
+  local tally = { calls = 0, offered = 0, infos = 0, results = {} }
   function tally.start() return phub.gen_server.start_link(tally) end
   function tally.init() return { sum = 0 } end
   function tally.handle_call(state, amount)
     state.sum = state.sum + amount
     return state.sum
   end
-  function tally.handle_info() end
+  function tally.handle_info(state, message)
+    tally.infos = tally.infos + 1
+    if message ~= "end slowly" then return end
+    state.is_slow = true
+    process.trap_exit(true)
+  end
+  function tally.terminate(state)
+    if state.is_slow then process.sleep(300) end
+  end
   package.loaded.tally = tally
 
   local function map(children, fn)
@@ -147,6 +155,26 @@ describe("a migration strategy", function()
     for _, result in ipairs(results) do assert.is_true(result) end
     assert.equal(#results, cluster[2]:run(count, "local"))
     assert.equal(CHILDREN - #results, cluster[2]:run(total))
+  end)
+
+  it("spares the successor of a child that it gives up", function()
+    for ms = 0, 800, 40 do
+      local cluster <close> = new_cluster "terminate"
+      cluster[1]:run(function()
+        for i = 1, CHILDREN do assert(phub.send("h", "t" .. i, "end slowly")) end
+      end)
+      cluster:set_delays { network = 40 }
+      cluster:add()
+      cluster:sleep(ms)
+      cluster[1]:run(function()
+        for i = 1, CHILDREN do
+          assert(phub.stop_child("h", "t" .. i))
+          assert(phub.send("h", { id = "t" .. i, start = { "tally", "start" } }, "hello"))
+        end
+      end)
+      cluster:sleep(10000)
+      assert.equal(2 * CHILDREN, cluster[1]:run(read, "infos") + cluster[2]:run(read, "infos"), ms .. " ms")
+    end
   end)
 
   it("loses no child if its start meets a partition that ends before the method does", function()

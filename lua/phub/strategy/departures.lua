@@ -119,6 +119,7 @@ end
 ---@field given table<string, boolean>  by id: the strategy has got these children
 ---@field begins table<string, boolean>  ... and is to have them started elsewhere,
 ---@field parted table<string, boolean>  ... or has ended them here
+---@field starts table<string, integer?>  by parted id: the tag of the child's start, unless that had already ended
 ---@field give_back fun()  lets the hub move the children without the method
 ---@field has_returned? boolean  the method has ended without an error
 ---@field has_unreadable_start? boolean  it has tried to start children whose ids are unknown
@@ -257,27 +258,27 @@ function departures.part(migration, ids, timeout)
       core.move_child(migration.hub, id)
     else
       migration.parted[id] = true
+      migration.starts[id] = core.spec_version(migration.hub, id)
     end
     return false
   end)
   return ending, late
 end
 
--- Ends only the present starts. A stop by id would also drop the messages that wait for a later child of that id.
----@param hub phub.hub
----@param ids string[]
+-- A stop by id would also end a later child of that id, or drop the messages that wait for one.
+---@param migration phub.migration_under_way
+---@param parted string[]
 ---@return boolean is_requested
-local function stop_starts(hub, ids)
-  local listed, starts = {}, {}
-  for _, id in ipairs(ids) do
-    local start = core.spec_version(hub, id)
-    if start then
-      table.insert(listed, id)
-      table.insert(starts, start)
+local function stop_parted(migration, parted)
+  local ids, starts = {}, {}
+  for _, id in ipairs(parted) do
+    if migration.starts[id] then
+      table.insert(ids, id)
+      table.insert(starts, migration.starts[id])
     end
   end
   local binding = setmetatable({ starts = starts }, core.once_envelope)
-  return listed[1] ~= nil and core.stop_children(hub, listed, { journal = binding }) ~= nil
+  return ids[1] ~= nil and core.stop_children(migration.hub, ids, { journal = binding }) ~= nil
 end
 
 -- Settles what the method has left half done. It cannot wait, since the method's process may have been killed.
@@ -293,7 +294,7 @@ local function finish(migration, ids)
   end
   migration.parted = {}
   local means_stop = migration.has_returned and not migration.has_unreadable_start
-  if means_stop and stop_starts(hub, parted) then return end -- a node that leaves can stop nothing
+  if means_stop and stop_parted(migration, parted) then return end -- a node that leaves can stop nothing
   for _, id in ipairs(parted) do core.move_child(hub, id) end
 end
 
@@ -345,7 +346,7 @@ function departures.new(strategy, synchronization)
     batches[node] = nil
     for _, id in ipairs(ids) do target[id] = target[id] ~= node and target[id] end
     local handover = own.has_handover(strategy)
-    local migration = { hub = hub, handover = handover, given = {}, begins = {}, parted = {} }
+    local migration = { hub = hub, handover = handover, given = {}, begins = {}, parted = {}, starts = {} }
     for _, id in ipairs(ids) do migration.given[id] = true end
     local reserved = ids -- no other call gets these
     function migration.give_back()
