@@ -38,26 +38,31 @@ end
 local function crash_in_commit(node, id)
   local _ <close> = postgres:hold "lock gate"
   local caller = gateway.phub { "call", "--at", node.name, "--timeout", "600", id, "place" }
-  eventually(function() return postgres:sql "select 1 from pg_locks where not granted" ~= "" end, gateway.MS)
+  local waiting = "select 1 from pg_locks where relation = 'gate'::regclass and not granted"
+  eventually(function() return postgres:sql(waiting) ~= "" end, gateway.MS)
   caller:kill()
   node.process:kill()
 end
 
+local function count_rows() return tonumber(postgres:sql "select count(*) from orders") end
+
 local ok, err = pcall(function()
   postgres:sql [[create table orders (id serial); create table gate ();
-    create function pass() returns trigger language plpgsql set client_connection_check_interval = 0
-      as 'begin lock gate; return null; end';
+    create function pass() returns trigger language plpgsql
+      as 'begin set local client_connection_check_interval = 0; lock gate; return null; end';
     create constraint trigger pass after insert on orders initially deferred for each row execute function pass()]]
   local file = folders.new() .. "/app.lua"
   folders.write(file, APP:format(require "phub"._VERSION, postgres.url))
   local node = gateway.serve(file, { tree = tree }):await_ready()
   for number, next_tree in ipairs { false, tree } do
     crash_in_commit(node, "order:" .. number)
+    eventually(function() return count_rows() == number, "the interrupted COMMIT has not ended" end, gateway.MS)
+    local id = postgres:sql "select max(id) from orders"
     node.tree = next_tree
     node:start()
-    await_output(node, "row " .. number, "call", "order:" .. number, "get")
+    await_output(node, "row " .. id, "call", "order:" .. number, "get")
+    assert(count_rows() == number, "an order has not exactly one row")
   end
-  assert(postgres:sql "select id from orders order by id" == "1\n2", "an order has not exactly one row")
 end)
 postgres:stop()
 gateway.finish()
