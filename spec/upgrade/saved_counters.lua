@@ -24,6 +24,10 @@ local COUNT = [[
   end
   return numbers ]]
 
+local function await_quorum(node, size)
+  eventually(function() return node:eval [[ return require "phub.core".hub_stats "h".quorum ]] == size end, WAIT_MS)
+end
+
 local function upgrade_and_crash(has_storage)
   local c, nodes, disks, last = cluster.start(0), {}, {}, {}
 
@@ -51,7 +55,7 @@ local function upgrade_and_crash(has_storage)
     count(nodes[i % 3 + 1])
     boot(i, env)
     count(nodes[i])
-    eventually(function() return nodes[i]:eval [[ return require "phub.core".hub_stats "h".quorum ]] == 2 end, WAIT_MS)
+    await_quorum(nodes[i], 2)
   end
 
   for i = 1, 3 do boot(i, OLD) end
@@ -68,6 +72,7 @@ local function upgrade_and_crash(has_storage)
     return outcome:find("children that save wait for " .. nodes[2].name, 1, true), outcome
   end, WAIT_MS)
   for i = 2, 3 do nodes[1]:eval("assert(phub.node.forget(...))", nodes[i].name) end
+  await_quorum(nodes[1], 1) -- the new roster restarts the instances, which fails a call under way
   count(nodes[1])
   c:stop()
   print("ok", "an upgrade, a rollback and a crash, " .. (has_storage and "with" or "without") .. " a storage")
