@@ -5,8 +5,9 @@ local RESPONSE_MS = 1000
 local RELAY_MS = 4000 -- a leaving node waits for 5 s in all, part of which may have passed
 
 --- True for the exceptions in "Subscribers that move" of doc/api/topics.md that are about nodes.
----@param last table  the last callback of the previous instance
+---@param last table?  the last callback of the previous instance
 local function may_miss(history, last, notice)
+  if not last then return false end
   if notice.at - last.at <= RESPONSE_MS then return false end
   return history.find(history.leave, function(leave)
     local is_during_move = leave.ended > last.at and leave.at < notice.at
@@ -15,32 +16,21 @@ local function may_miss(history, last, notice)
   end) ~= nil
 end
 
---- An instance may be replaced at once, so the notice may also be about the change of instances before that.
----@param changes { last: table, at: number }[]
-local function is_excused(history, changes, notice)
-  for i, change in ipairs(changes) do
-    local is_recent = i == #changes or notice.at - change.at <= RESPONSE_MS
-    if is_recent and may_miss(history, change.last, notice) then return true end
-  end
-  return false
-end
-
 ---@return table<string, integer> received  the last serial of each topic and publisher
 ---@return table<string, true> has_missed  by topic
 local function check_arrivals(history)
   local received, has_missed = {}, {}
-  local changes = {}
+  local last_of_previous_instance
   -- An interrupted callback excuses a notice only before the next message of its topic, in whichever instance.
   local interruptions, interruptions_at_last_message = 0, {}
   for i, callback in ipairs(history.callback) do
     local message, before = callback.message, history.callback[i - 1]
-    local is_new_instance = before and before.instance ~= callback.instance
-    if is_new_instance then table.insert(changes, { last = before, at = callback.at }) end
+    if before and before.instance ~= callback.instance then last_of_previous_instance = before end
     if before and not before.ended then interruptions = interruptions + 1 end
     if message.op == "topic_missed" then
       local follows_interruption = interruptions > (interruptions_at_last_message[message.topic] or 0)
       has_missed[message.topic] = true
-      if not follows_interruption and not is_excused(history, changes, callback) then
+      if not follows_interruption and not may_miss(history, last_of_previous_instance, callback) then
         history.fail("topic-missed", callback, "%s is told of a gap in %s", callback.instance, message.topic)
       end
     elseif message.op == "topic" then
