@@ -211,7 +211,7 @@ end
 
 ask.handle("state_here", function(_, hub_id, id, ms, extent) return core.state_read(hub_id, id, ms, extent) end)
 
--- A node reads a database itself, unless it has lost it. Its calls then still reach the children that are awake.
+-- With a database, a node reads the row itself. It asks the child's node only while it cannot reach the database.
 local function may_ask_holder(hub_id)
   if rows.exist(hub_id) then return core.is_partitioned(hub_id) end
   return not core.is_partitioned(hub_id)

@@ -187,7 +187,7 @@ static bool read_start_option(lua_State *L, lph_options *o, const char *key, int
 }
 
 /* lua/phub/app/once/effects/starts_and_stops.lua adds this option to the starts and stops of a
- * journal.
+ * journal. lua/phub/strategy/departures.lua uses it to bind a stop to one start of a child.
  */
 static void read_journal(lua_State *L, lph_options *o, int slot) {
   lua_getfield(L, -1, "is_repetition");
