@@ -55,8 +55,11 @@ describe("a node whose sleepers' rows are five times its cap on memory", functio
     cluster:stop(node, "kill")
     cluster:replace_disk(node)
     cluster:start(node)
+    eventually(function() -- the others may have made the second copies meanwhile, and starved nodes look quiet
+      uv.sleep(POLL_MS)
+      return stored_bytes(node) > CAP
+    end, LIMIT_MS)
     assert_within_cap "replacement"
-    assert.is_true(stored_bytes(node) > CAP)
 
     cluster:stop(cluster.nodes[2], "kill")
     cluster:run_job("check_rooms", ROOMS, 8)
