@@ -297,9 +297,15 @@ describe("phub serve", function()
     end
     assert(uv.fs_mkdir(pages .. "/next.partial-Ab12Cd", 448))
     local database = folders.read "spec/samples/storage-3/hub.db"
+    local log
+    eventually(function() -- an idle node empties its write-ahead log
+      add(node)
+      log = folders.read(folder .. "/data/hub.db-wal")
+      return log ~= ""
+    end, gateway.MS)
     local paths = { "monday.png", "archive/1/" .. folders.names(pages .. "/archive/1")[1] }
     for name, text in pairs {
-      ["copy.sqlite"] = database, log = folders.read(folder .. "/data/hub.db-wal"), ["monday.phub.gz"] = "\x1F\x8B",
+      ["copy.sqlite"] = database, log = log, ["monday.phub.gz"] = "\x1F\x8B",
       ["dump.sql"] = "--\n-- PostgreSQL database dump\n", ["next.partial-Ab12Cd/a"] = "", env = "S=" .. gateway.SECRET,
     } do
       folders.write(pages .. "/" .. name, text)
