@@ -1,4 +1,5 @@
 -- Labels of nodes, and children that require them. All nodes are simulated.
+-- skip: valgrind (a simulated node that is killed runs no finalizers, so their memory counts as lost)
 -- quick: labels of nodes
 local command = require "spec.support.simulated_command"
 local folders = require "spec.support.folders"
