@@ -1,4 +1,5 @@
 -- Who is blamed when a node exceeds max_memory. A simulated node counts Lua's heap as its resident memory.
+-- skip: valgrind (a simulated node that is killed runs no finalizers, so their memory counts as lost)
 -- quick: max_memory
 local phub = require "phub"
 local testing = require "phub.testing"
