@@ -1,4 +1,5 @@
 -- A starting hub whose strategy does not say how large the cluster is.
+-- skip: valgrind (a simulated node that is killed runs no finalizers, so their memory counts as lost)
 local command = require "spec.support.simulated_command"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
