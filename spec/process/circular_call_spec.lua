@@ -57,11 +57,13 @@ describe("a call to a process that waits for the caller", function()
           { id = "customer", start = { "pair", "start", { "order" } }, shutdown = 100 } }
         hub:start_children(specs, { awaitable = true }):await()
         print(select(2, hub:call("order", "go on", 20)).code)
+        phub.process.wait_fd(0, "r")
       end) ]]
+    p:expect_error("wait for each other's replies: <[^>]+> %(child customer of hub shop%), "
+      .. "<[^>]+> %(child order of hub shop%)\n")
+    p:close_stdin()
     assert.same({ code = 0 }, p:wait())
     assert.equal("timeout\n", p.out)
-    assert.matches("wait for each other's replies: <[^>]+> %(child customer of hub shop%), "
-      .. "<[^>]+> %(child order of hub shop%)\n", p.errors)
   end)
 
   for how, dest in pairs { name = "other", id = "{ hub = 'shop', child = other }" } do
@@ -83,11 +85,13 @@ describe("a call to a process that waits for the caller", function()
           hub:cast("a", "stop the other")
           hub:cast("b", "stop the other")
           print(select(2, hub:call("a", "answer", 20)).code)
+          phub.process.wait_fd(0, "r")
           phub.process.kill(hub:get_pid "a", "kill")
         end) ]]):format(dest))
+      p:expect_error "without a time limit these processes wait for each other's replies"
+      p:close_stdin()
       assert.same({ code = 0 }, p:wait())
       assert.equal("timeout\n", p.out)
-      assert.matches("without a time limit these processes wait for each other's replies", p.errors)
     end)
   end
 end)
