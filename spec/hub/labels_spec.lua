@@ -238,6 +238,7 @@ describe("children that require labels", function()
     assert.equal("3", (used_nodes(cluster, cluster[1])))
     assert.same(GPU, cluster[2]:run(phub.child_lookup, "h", "c1").requires)
     assert.is_true(cluster[1]:run(start_child, spec_of("any", {})))
+    cluster:settle()
     assert.is_nil(cluster[2]:run(phub.child_lookup, "h", "any").requires)
   end)
 
