@@ -55,7 +55,8 @@ describe("a node whose sleepers' rows are five times its cap on memory", functio
     cluster:stop(node, "kill")
     cluster:replace_disk(node)
     cluster:start(node)
-    eventually(function() -- the others may have made the second copies meanwhile, and starved nodes look quiet
+    -- On a loaded machine, `settle` can return before the new node has received its copies.
+    eventually(function()
       uv.sleep(POLL_MS)
       return stored_bytes(node) > CAP
     end, LIMIT_MS)
