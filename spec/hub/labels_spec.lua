@@ -232,6 +232,25 @@ describe("children that require labels", function()
     assert.equal("not_alive", reason)
   end)
 
+  it("keep their turn among the requests for an id while the database is converted for them", function()
+    local cluster <close> = open({ EU }, { storage = "postgresql:///test" })
+    local outcomes = cluster[1]:run(function()
+      local futures = {
+        assert(phub.start_child("h", spec_of("a", EU), { awaitable = true })),
+        assert(phub.start_child("h", spec_of("a", {}), { awaitable = true, check_existing = false })),
+        assert(phub.start_child("h", spec_of("b", EU), { awaitable = true })),
+        assert(phub.stop_child("h", "b", { awaitable = true })),
+      }
+      local found = {}
+      for i, future in ipairs(futures) do
+        local failure = future:await().errors[1]
+        found[i] = failure and failure.reason or "ok"
+      end
+      return found
+    end)
+    assert.same({ "ok", "already_started", "not_found", "ok" }, outcomes) -- b is stopped before it has run
+  end)
+
   it("need every label, and an empty table requires none", function()
     local cluster <close> = open { EU, US, GPU }
     cluster[1]:run(start_group, GPU)

@@ -16,6 +16,7 @@ typedef struct query {
   const char *id;
   size_t id_len;
   ph_op_kind kind;
+  bool has_requirements; /* only a start whose spec has `requires` counts */
 } query;
 
 /* Static children are only proposed, and a rollback ends only its own starts. */
@@ -32,6 +33,10 @@ static bool is_of_kind_and_id(const void *item, const void *key) {
 static bool is_earlier(const ph_req *q, const ph_req *later) {
   const ph_op *op = q->op;
   return op->submitted && !op->over && keeps_order(op) && (!later || op->order < later->op->order);
+}
+
+static bool counts(const ph_req *q, const query *x) {
+  return is_earlier(q, x->later) && (!x->has_requirements || q->spec->required.p);
 }
 
 static uint64_t hash_of(const ph_hub *h, const char *id, size_t n) {
@@ -55,7 +60,7 @@ void ph__order_op_ends(ph_hub *h, ph_op *op) {
 int ph__order_add(ph_hub *h, ph_req *q) {
   if (q->op == h->requests.unindexed) return 0;
   uint64_t hash = hash_of(h, q->id, q->id_len);
-  query x = {NULL, q->id, q->id_len, q->op->kind};
+  query x = {NULL, q->id, q->id_len, q->op->kind, false};
   ph_req *oldest = ph_index_find(&h->requests.unbegun, hash, is_of_kind_and_id, &x);
   q->added_at = h->requests.op_count;
   if (!oldest) return ph_index_put(&h->requests.unbegun, hash, q);
@@ -78,7 +83,7 @@ static ph_req *find(const ph_hub *h, const query *x) {
   const ph_op *op = h->requests.unindexed;
   bool is_own = x->later && x->later->op == op;
   ph_req *q = op && !is_own && op->kind == x->kind ? ph__op_req(op, x->id, x->id_len) : NULL;
-  if (q && q->state == PH_REQ_NEW && is_earlier(q, x->later)) return q;
+  if (q && q->state == PH_REQ_NEW && counts(q, x)) return q;
   if (ph_index_count(&h->requests.unbegun) == 0) return NULL;
   ph_req *oldest =
       ph_index_find(&h->requests.unbegun, hash_of(h, x->id, x->id_len), is_of_kind_and_id, x);
@@ -86,15 +91,15 @@ static ph_req *find(const ph_hub *h, const query *x) {
   /* A request that was made after the submission of `later` is not earlier, nor is any behind it.
    */
   for (q = oldest; !x->later || q->added_at <= x->later->op->order;) {
-    if (is_earlier(q, x->later)) return q;
+    if (counts(q, x)) return q;
     if ((q = next_of(q)) == oldest) break;
   }
   return NULL;
 }
 
 static ph_req *find_earlier(const ph_hub *h, const ph_req *q) {
-  ph_req *start = find(h, &(query){q, q->id, q->id_len, PH_OP_START});
-  ph_req *stop = find(h, &(query){q, q->id, q->id_len, PH_OP_STOP});
+  ph_req *start = find(h, &(query){q, q->id, q->id_len, PH_OP_START, false});
+  ph_req *stop = find(h, &(query){q, q->id, q->id_len, PH_OP_STOP, false});
   return !start || (stop && stop->op->order < start->op->order) ? stop : start;
 }
 
@@ -105,12 +110,16 @@ void ph__order_begins(ph_hub *h, ph_req *q) {
   for (ph_req *earlier; (earlier = find_earlier(h, q));) ph__req_begin(h, earlier);
 }
 
+bool ph__order_follows_requires(const ph_hub *h, const ph_req *q) {
+  return keeps_order(q->op) && find(h, &(query){q, q->id, q->id_len, PH_OP_START, true});
+}
+
 bool ph__is_starting(ph_hub *h, const char *id, size_t n) {
   const ph_row *r = ph__row_find(h, id, n);
   const ph_req *oldest = r && r->reqs ? r->reqs->line.oldest_start : NULL;
   for (const ph_req *q = oldest; q; q = ph__next_start(q))
     if (ph__op_is_start(q->op)) return true;
-  return find(h, &(query){NULL, id, n, PH_OP_START}) != NULL;
+  return find(h, &(query){NULL, id, n, PH_OP_START, false}) != NULL;
 }
 
 bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n) {
@@ -121,5 +130,5 @@ bool ph_hub_is_placing(ph_hub *h, const char *id, size_t n) {
 
 bool ph__is_stopping(ph_hub *h, const char *id, size_t n) {
   if (ph__line_has_stop_before(ph__row_find(h, id, n), UINT64_MAX)) return true;
-  return find(h, &(query){NULL, id, n, PH_OP_STOP}) != NULL;
+  return find(h, &(query){NULL, id, n, PH_OP_STOP, false}) != NULL;
 }
