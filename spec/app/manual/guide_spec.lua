@@ -21,6 +21,14 @@ local function free_range()
   end
 end
 
+-- `phub simulate` reports its stage after every ten seconds of CPU time, so only on a slow machine.
+local function without_progress(errors)
+  for _, stage in ipairs { "run %d+ of %d+", "shrinking a failure", "looking for growing fields" } do
+    errors = errors:gsub("%f[^\n\0]" .. stage .. "[^\n]*\n", "")
+  end
+  return errors
+end
+
 local function matches(output, expected)
   local pattern = expected:gsub("%s+$", ""):gsub("%p", "%%%0"):gsub("%%%.%%%.%%%.", ".*")
   return output:find("^" .. pattern .. "%s*$") ~= nil, ("expected:\n%s\ngot:\n%s"):format(expected, output)
@@ -45,7 +53,7 @@ describe("a reader", function()
       return event
     end
     process:wait(MS)
-    return process.out .. process.errors
+    return process.out .. without_progress(process.errors)
   end
 
   local function stop_server()
