@@ -251,6 +251,27 @@ describe("children that require labels", function()
     assert.same({ "ok", "already_started", "not_found", "ok" }, outcomes) -- b is stopped before it has run
   end)
 
+  for _, strategy in ipairs { "hashing", "hot_swap" } do
+    it("keep their states when an update moves them faster than the database commits: " .. strategy, function()
+      local cluster <close> = open({ EU, US }, { storage = "postgresql:///test", strategy = strategy })
+      cluster[1]:run(start_group, EU)
+      cluster:set_delays { network = 0.1, sync = 20 }
+      cluster[1]:run(function()
+        local function move(child) child.spec = spec_of(child.id, US) end
+        local caller = phub.process.self()
+        for i = 1, CHILDREN do
+          phub.process.spawn_link(function()
+            phub.process.sleep(i) -- so that its write has to wait for that of another child
+            phub.process.send(caller, assert(phub.update_children("h", "c" .. i, move)))
+          end)
+        end
+        for _ = 1, CHILDREN do phub.process.receive() end
+      end)
+      assert.same({ "2", CHILDREN }, { used_nodes(cluster, cluster[1]) })
+      assert.equal(CHILDREN, cluster[1]:run(count_kept_states))
+    end)
+  end
+
   it("need every label, and an empty table requires none", function()
     local cluster <close> = open { EU, US, GPU }
     cluster[1]:run(start_group, GPU)

@@ -22,10 +22,16 @@ static bool may_try_tombstone(const ph_linger_inputs *in) {
   return can_commit && in->has_roster && in->is_recent_end && !in->has_successor;
 }
 
+/* The next holder waits for the row. If it found the old spec there, it would end its instance,
+ * together with the state that it has taken over. */
+static bool owes_spec(const ph_linger_inputs *in) {
+  return in->handle == PH_HANDLE_OPEN && in->is_exclusive && in->is_changing_spec;
+}
+
 /* Only this node knows of the end, so it keeps the child unless another node may own it. Instances
  * that stop do not count, and nor do arriving ones while they have time to give way. */
 static bool yields_to_rival(const ph_linger_inputs *in) {
-  if (!in->is_ending) return in->has_rival;
+  if (!in->is_ending) return in->has_rival && !owes_spec(in);
   if (PH_BROKEN(END_ON_DEPARTURE)) return in->has_other_holder || in->has_arrival;
   bool is_open = in->handle == PH_HANDLE_OPEN;
   if ((is_open && in->is_exclusive) || may_try_tombstone(in)) return false;
@@ -58,6 +64,7 @@ static ph_linger_inputs gather_inputs(const ph_hub *h, const ph_child *c) {
       .is_exclusive = handle->backend->excludes,
       .has_roster = ph__has_voters(h),
       .has_uncommitted = handle->committed < s->needed,
+      .is_changing_spec = handle->committed < s->respec_write,
       .is_ending = s->ends,
       .is_recent_end = c->state != PH_CH_COMMITTING || ph__timer_use(c) == PH_USE_GIVING_WAY,
       .has_successor = handle->successor.spec && !h->cfg.database,

@@ -2,7 +2,7 @@
 #include "hub/children/linger.h"
 #include "hub/test/hubsim.h"
 
-enum { FLAGS = 13 };
+enum { FLAGS = 14 };
 
 static const ph_handle_state HANDLES[] = {PH_HANDLE_CLOSED,     PH_HANDLE_OPENING,
                                           PH_HANDLE_OPEN,       PH_HANDLE_FENCED,
@@ -12,11 +12,11 @@ typedef bool rule(const ph_linger_inputs *in, ph_linger_outcome outcome);
 
 static ph_linger_inputs inputs_of(ph_handle_state handle, unsigned bits) {
   ph_linger_inputs in = {.handle = handle};
-  bool *flags[FLAGS] = {&in.is_blocked,      &in.is_exclusive,   &in.has_uncommitted,
-                        &in.is_ending,       &in.is_recent_end,  &in.has_successor,
-                        &in.has_start_ended, &in.has_rival,      &in.has_other_holder,
-                        &in.has_arrival,     &in.is_partitioned, &in.follows_leave,
-                        &in.has_roster};
+  bool *flags[FLAGS] = {&in.is_blocked,      &in.is_exclusive,    &in.has_uncommitted,
+                        &in.is_ending,       &in.is_recent_end,   &in.has_successor,
+                        &in.has_start_ended, &in.has_rival,       &in.has_other_holder,
+                        &in.has_arrival,     &in.is_partitioned,  &in.follows_leave,
+                        &in.has_roster,      &in.is_changing_spec};
   for (int i = 0; i < FLAGS; i++) *flags[i] = bits >> i & 1;
   return in;
 }
@@ -93,7 +93,8 @@ static void the_owner_never_forgets_an_end(void **) {
 static bool waits_when_useful(const ph_linger_inputs *in, ph_linger_outcome outcome) {
   bool can_write =
       in->handle == PH_HANDLE_OPEN || (in->handle == PH_HANDLE_OPENING && !in->has_start_ended);
-  bool can_commit = can_write && !in->is_blocked && !in->has_rival;
+  bool rival_needs_spec = in->handle == PH_HANDLE_OPEN && in->is_exclusive && in->is_changing_spec;
+  bool can_commit = can_write && !in->is_blocked && (!in->has_rival || rival_needs_spec);
   bool awaits_write = in->has_uncommitted && can_commit && !in->is_ending;
   bool awaits_registry = in->handle == PH_HANDLE_DELETED && !in->has_start_ended;
   bool has_reason = !in->is_partitioned && (awaits_write || awaits_registry);
