@@ -22,8 +22,8 @@ static bool may_try_tombstone(const ph_linger_inputs *in) {
   return can_commit && in->has_roster && in->is_recent_end && !in->has_successor;
 }
 
-/* The next holder waits for the row. If it found the old spec there, it would end its instance,
- * together with the state that it has taken over. */
+/* True if this node holds the child's row in the database, and has yet to store the spec there.
+ * A node that the child has moved to would read the old spec, and restart it with a fresh state. */
 static bool owes_spec(const ph_linger_inputs *in) {
   return in->handle == PH_HANDLE_OPEN && in->is_exclusive && in->is_changing_spec;
 }
@@ -64,7 +64,7 @@ static ph_linger_inputs gather_inputs(const ph_hub *h, const ph_child *c) {
       .is_exclusive = handle->backend->excludes,
       .has_roster = ph__has_voters(h),
       .has_uncommitted = handle->committed < s->needed,
-      .is_changing_spec = handle->committed < s->respec_write,
+      .is_changing_spec = !ph__is_respec_stored(c),
       .is_ending = s->ends,
       .is_recent_end = c->state != PH_CH_COMMITTING || ph__timer_use(c) == PH_USE_GIVING_WAY,
       .has_successor = handle->successor.spec && !h->cfg.database,

@@ -13,7 +13,7 @@ typedef struct ph_linger_inputs {
   bool is_exclusive;     /* an open handle holds the child's row in a database */
   bool has_roster;       /* a write commits only if no other node has taken the register over */
   bool has_uncommitted;  /* a write that the child must wait for */
-  bool is_changing_spec; /* that write stores a new spec or new metadata */
+  bool is_changing_spec; /* its latest spec or metadata may not be stored yet */
   bool is_ending;        /* the child has ended for good, and only this node knows that */
   bool is_recent_end;    /* other holders and the peers of its moves may still be giving way */
   bool has_successor;    /* a new start takes over the register */
